@@ -17,20 +17,21 @@ struct cluster;
 
 struct route_report { /* a copy for monitoring */
 	char id[ROUTE_ID_MAX], name[LINK_NAME_MAX], ip[CONN_IP_MAX];
-	const char *account, *compression; /* account NULL: in the pool */
+	const char *account, *compression; /* `account` is NULL for a pooled route */
 	uint64_t rid, in_msgs, in_bytes, out_msgs, out_bytes, pending, subs;
 	int64_t start_wall_ns, last_wall_ns, rtt_ns;
 	uint16_t port;
 	bool solicited, configured;
-	struct buf permissions;	  /* of the other server: import and export, a line of JSON each */
+	/* The other server's import and export permissions, a JSON line each. */
+	struct buf permissions;
 	struct buf subscriptions; /* if asked for: lines of "account subject queue" */
-	bool first; /* of the routes to its server */
+	bool first; /* set in exactly one report for each other server */
 };
 
 /* A server to which this one should have routes, and lacks some or all. */
 struct route_gap {
 	char where[LINK_ADDRESS_MAX]; /* a configured address; or the name of a server that has some routes */
-	char id[ROUTE_ID_MAX];	      /* of the server that was last seen there; may be empty */
+	char id[ROUTE_ID_MAX];	      /* id of the server last seen at that address; may be empty */
 };
 
 /* Another server to which there is at least one route. */
@@ -44,19 +45,25 @@ struct cluster_server {
 struct cluster_observer {
 	struct cluster_observer *next;
 	void (*write_info)(void *ctx, struct json_out *); /* adds keys to our INFO */
-	void (*server_changed)(void *ctx, const struct cluster_server *, bool joined); /* after */
+	/* Called after a server has joined or left the list of cluster_servers(). */
+	void (*server_changed)(void *ctx, const struct cluster_server *, bool joined);
 	void (*gateway_info)(void *ctx, const struct link_info *); /* an INFO that names a gateway */
-	void (*renamed)(void *ctx);				   /* see base/cluster_name.h */
+	void (*renamed)(void *ctx); /* the cluster's name has changed (base/cluster_name.h) */
 	void *ctx;
 };
 
-/* cluster_new - before the sandbox and the threads.  NULL: the reason.
- * cluster_free - after the threads have ended, and before the worker is freed. */
+/*
+ * cluster_new - call before the sandbox and the threads start.  NULL: err has the reason.
+ * cluster_free - call after the threads have ended, and before the worker is freed.
+ */
 struct cluster *cluster_new(struct worker *, struct err *);
 void cluster_free(struct cluster *);
 void cluster_observe(struct cluster *, struct cluster_observer *);
 
-/* cluster_write_urls - those of a listener on all servers, unless there are none.  Any worker. */
+/*
+ * cluster_write_urls - writes the URLs of this listener on all servers as a JSON array under `key`,
+ * or nothing if there are none.  Any worker may call it.
+ */
 void cluster_write_urls(struct cluster *, struct json_out *, const char *key, enum listener_id,
     bool with_own);
 
@@ -67,8 +74,9 @@ void cluster_write_permissions(struct json_out *, struct str two_lines);
 
 /*
  * Each worker calls these, for its own routes.
- * cluster_turn - after conn_run_waiting().  cluster_is_due - it has work.
- * cluster_outlets - how many of worker->subs stand for its routes.
+ * cluster_turn - does the work queued for them; call it after conn_run_waiting().
+ * cluster_is_due - whether cluster_turn() has work.
+ * cluster_outlets - how many entries of worker->subs stand for routes, not real subscriptions.
  */
 void cluster_turn(struct worker *);
 bool cluster_is_due(const struct worker *);
@@ -77,8 +85,9 @@ void cluster_stop(struct worker *);
 uint32_t cluster_outlets(struct worker *);
 
 /*
- * cluster_report - an array of that worker's.  0; -1: no memory.  That of ROUTE_WORKER becomes the server's by
- * cluster_report_add() of each other one, and then cluster_report_finish(), which returns its new length.
+ * cluster_report - allocates an array of reports on this worker's routes.  0; -1: no memory.
+ * For the whole server, merge each other worker's array into ROUTE_WORKER's with
+ * cluster_report_add().  Then call cluster_report_finish(), which returns the final length.
  */
 int cluster_report(struct worker *, bool subs, struct route_report **, uint32_t *n);
 void cluster_report_add(struct route_report *all, uint32_t n, struct route_report *part, uint32_t npart);
@@ -90,16 +99,27 @@ struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_lame_duck(struct cluster *);
 void cluster_ping(struct cluster *, int64_t time); /* link_ping_since() for each route */
-void cluster_confirm_withdrawal(struct cluster *, uint64_t number); /* to natsd-js, in a later turn (struct frame_unsub) */
+/*
+ * cluster_confirm_withdrawal - tells natsd-js, in a later turn, when no route can bring more
+ * messages for the subscriptions that it has withdrawn up to `number` (struct frame_unsub).
+ */
+void cluster_confirm_withdrawal(struct cluster *, uint64_t number);
 void cluster_report_subs(struct cluster *);	   /* link_report_subs() for each route */
 
-/* cluster_gaps - appends a struct route_gap for each such server.  0; -1: no memory. */
+/*
+ * cluster_gaps - appends a struct route_gap for each server to which routes are missing.  0; -1: no
+ * memory.
+ */
 int cluster_gaps(const struct cluster *, struct buf *);
 
 const struct cluster_server *cluster_servers(const struct cluster *);
-void cluster_send_info(const struct cluster_server *, struct link_line *); /* on any route, and frees the line */
+/* cluster_send_info - sends the line as INFO on any route to that server, and frees it. */
+void cluster_send_info(const struct cluster_server *, struct link_line *);
 
-/* cluster_outlet_to - of the route that carries the account to the server with this hash (base/reply_path.h), or none. */
+/*
+ * cluster_outlet_to - the route that carries the account to the server whose id has this hash
+ * (base/reply_path.h), or OUTLET_NONE.
+ */
 struct outlet cluster_outlet_to(const struct cluster *, const char *hash, const struct account *);
 
 #endif

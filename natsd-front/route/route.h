@@ -5,9 +5,11 @@
  * accepted, in a slot of the pool or for a dedicated account; from then on it is sent our interest.
  * A target is a URL that is dialled, one route at a time, while a server behind it lacks any.
  *
- * ROUTE_WORKER greets every route and keeps the members and targets, so functions run there unless they say otherwise.
- * Once registered, a route may move to another worker, which then has its connection; the two leave each other post.
- * Each structure has a part for each owner (base/owner_check.h).  Its other members are atomic, or set when it is made.
+ * ROUTE_WORKER does the handshake of every route and keeps the members and targets, so functions
+ * run there unless they say otherwise.  Once registered, a route may move to another worker, which
+ * then has its connection; the two queue work for each other (post.c).  Each structure is split
+ * into parts by which thread may access them, and macros check the access (base/owner_check.h).
+ * Its other members are atomic, or constant after creation.
  */
 #ifndef FRONT_ROUTE_ROUTE_H
 #define FRONT_ROUTE_ROUTE_H
@@ -23,98 +25,139 @@
 #define ROUTE_URLS_MAX 8192 /* bytes of the client URLs of one server, and of all together */
 #define ROUTE_URL_KINDS (LISTENER_WEBSOCKET + 1u) /* the listeners whose clients get URLs */
 
-enum gossip { GOSSIP_DEFAULT, GOSSIP_DISABLED, GOSSIP_OVERRIDE }; /* whether news is passed on */
+/*
+ * gossip_mode in INFO: whether a newly connected server is introduced to the rest of the cluster.
+ */
+enum gossip { GOSSIP_DEFAULT, GOSSIP_DISABLED, GOSSIP_OVERRIDE };
 
 struct route_place {
-	struct account *dedicated; /* NULL: in the pool */
+	/* The only account that the route carries; NULL: a pooled route. */
+	struct account *dedicated;
 	int64_t slot;
 };
 
 enum route_post_bit {
-	/* For the route's worker: */
-	POST_LINES = 1 << 0,	/* route_mail.lines, or its ping_since */
-	POST_TOO_LONG = 1 << 1, /* a subscription was not announced */
-	POST_REVIEW = 1 << 2,	/* route_review_subs() */
-	POST_FORGET = 1 << 3,	/* route_mail.forgotten */
+	/* Requests to the route's worker: */
+	POST_LINES = 1 << 0,	/* send route_mail.lines, and the PING of route_mail.ping_since */
+	POST_TOO_LONG = 1 << 1, /* warn that a subscription was too long to be announced */
+	POST_REVIEW = 1 << 2,	/* call route_review_subs() */
+	POST_FORGET = 1 << 3,	/* drop the subscriptions of the accounts in route_mail.forgotten */
 	POST_FENCE = 1 << 4,
-	POST_CLOSED = 1 << 5, /* for `verdict`, unless it has ended.  Its place is free, and the bit stays */
-	POST_CONFIRM = 1 << 10, /* it stays until a PING behind the lines is answered (withdrawal.c) */
+	/*
+	 * Close the route with the reason in route.verdict, unless it has ended.  The bit is never
+	 * cleared, and another route may take the slot.
+	 */
+	POST_CLOSED = 1 << 5,
+	/* Send a PING after the queued lines.  The PONG clears the bit (withdrawal.c). */
+	POST_CONFIRM = 1 << 10,
 
-	/* For ROUTE_WORKER: */
-	POST_WORKS = 1 << 6, /* targets_route_works() */
-	POST_INFO = 1 << 7,  /* route_news() */
-	POST_WAITS = 1 << 8, /* its input does, until that INFO is taken and no route of its member has POST_FORGET */
-	POST_ENDED = 1 << 9, /* route_remove() */
+	/* Requests to ROUTE_WORKER: */
+	POST_WORKS = 1 << 6, /* the first PONG has arrived: call targets_route_works() */
+	POST_INFO = 1 << 7,  /* handle the INFO in route_news() */
+	/*
+	 * The route's input is paused.  Clear the bit once POST_INFO is handled and no route to the
+	 * same server has POST_FORGET.
+	 */
+	POST_WAITS = 1 << 8,
+	POST_ENDED = 1 << 9, /* the connection has ended: call route_remove() */
 	POST_FOR_CLUSTER = POST_WORKS | POST_INFO | POST_WAITS | POST_ENDED,
 };
 
-struct fence { /* fence.c */
-	/* Of the system account's route: */
-	bool is_set, is_wanted; /* the present one, and the next */
-	bool covers_input, input_waits; /* likewise: the input is paused for it */
-	size_t output_bytes;	/* that the present one covers; SIZE_MAX: all */
+/*
+ * Makes the system account's route wait until the other routes to its server have caught up
+ * (fence.c).
+ */
+struct fence {
+	/* Used on the system account's route: */
+	bool is_set, is_wanted; /* a fence is in progress; messages wait for the next fence */
+	/* Whether input is paused until the current fence is lifted, or until the next one is. */
+	bool covers_input, input_waits;
+	size_t output_bytes;	/* held output that the current fence releases; SIZE_MAX: all */
 
-	bool has_read; /* another route, since POST_FENCE */
+	bool has_read; /* on the other routes: the socket has been read since POST_FENCE was set */
 };
 
-/* Of the worker that holds the route. */
+/* The part of a route that only the worker in route.holder may access. */
 struct route_own MEMBERS(
-	KEPT(struct server_link link, link) /* first; others may read what server_link.h says */
+	/* Must be first.  server_link.h lists the members that other workers may read. */
+	KEPT(struct server_link link, link)
 	KEPT(enum compression compression, route.compression)
 	TRANSIENT(bool pings_at_once)
-	TRANSIENT(bool is_waiting) /* it is paused for POST_WAITS */
-	DERIVED(bool has_answered) /* a PING, since its registration */
+	TRANSIENT(bool is_waiting) /* input is paused until POST_WAITS is cleared */
+	DERIVED(bool has_answered) /* a PONG has arrived since the handshake ended */
 	TRANSIENT(struct fence fence)
 	TRANSIENT(struct mono confirm_ping) /* when the PING of POST_CONFIRM was sent; 0: none is out */
-	KEPT(struct buf connect, route.connect) /* its JSON, to be checked again after a reload */
+	/* The JSON of the other server's CONNECT, kept to check the login again after a reload. */
+	KEPT(struct buf connect, route.connect)
 );
 
-/* ROUTE_WORKER sets these until the registration.  From then on any worker may read them. */
+/*
+ * ROUTE_WORKER sets these during the handshake.  Once `member` is set, they are constant and any
+ * worker may read them.
+ */
 struct route_facts MEMBERS(
-	KEPT(struct member *member, route.info) /* NULL: not registered */
+	KEPT(struct member *member, route.info) /* the other server; NULL during the handshake */
 	KEPT(struct route_place place, route.info)
 	DERIVED(uint64_t rid)
-	DERIVED(int fd) /* open until POST_CLOSED */
+	DERIVED(int fd) /* the socket; stays open at least until POST_CLOSED is set */
 	DERIVED(uint32_t line_max)
-	KEPT(bool reads_origins, route.info) /* INFO lnoc, lnocu and ln */
+	/*
+	 * The other server understands a leaf node's origin cluster in LS+ and LMSG (INFO lnoc), in
+	 * LS- (lnocu), and the origin "_" for a leaf node without a cluster (ln).
+	 */
+	KEPT(bool reads_origins, route.info)
 	KEPT(bool reads_origin_in_unsub, route.info)
 	KEPT(bool reads_unnamed, route.info)
 	KEPT(char id[ROUTE_ID_MAX], route.info)
-	DERIVED(char dialled[LINK_ADDRESS_MAX]) /* the address; empty: it was accepted */
+	DERIVED(char dialled[LINK_ADDRESS_MAX]) /* host:port; empty for an accepted route */
 );
 
-/* ROUTE_WORKER's, wherever the connection is. */
+/* The part of a route that only ROUTE_WORKER may access, whichever worker has the connection. */
 struct route_books MEMBERS(
 	KEPT(struct target *target, route.target) /* NULL: it was accepted */
 	DERIVED(bool negotiated, info_sent)
 	TRANSIENT(bool renamed) /* we took the cluster name of the other server */
-	DERIVED(struct permit *exports) /* of the other server; NULL: everything */
-	KEPT(struct buf permissions, route.info) /* its imports and exports, for monitoring */
+	/* The other server's export permissions; NULL: everything. */
+	DERIVED(struct permit *exports)
+	/* The other server's import and export permissions as JSON, for monitoring. */
+	KEPT(struct buf permissions, route.info)
 );
 
-/* Under the lock. */
+/* Data queued for the route's worker by other workers.  Guarded by links_lock(). */
 struct route_mail {
-	struct local_move arrival; /* without a connection: none */
+	/* The connection while it moves between workers; else conn is NULL. */
+	struct local_move arrival;
 	struct buf lines;
-	int64_t ping_since;   /* 0: no ping */
+	int64_t ping_since;   /* argument for link_ping_since(); 0: no PING is requested */
 	struct buf forgotten; /* uint32_t: the accounts whose subscriptions are to be dropped */
 };
 
 struct route MEMBERS(
-	KEPT(struct route_own unchecked_own, link) /* first */
+	/* Must be first: pointers to it are cast to this struct. */
+	KEPT(struct route_own unchecked_own, link)
 	KEPT(struct route_facts unchecked_facts, route.info)
 	KEPT(struct route_books unchecked_books, route.target)
 	TRANSIENT(struct route_mail unchecked_mail)
 	TRANSIENT(struct buf unchecked_news) /* the JSON of an INFO, which POST_INFO passes to ROUTE_WORKER */
-	DERIVED(LIST_ENTRY(route) in_cluster, in_member) /* belong to the two rosters */
+	/* Entries in cluster_roster.routes and member_roster.routes. */
+	DERIVED(LIST_ENTRY(route) in_cluster, in_member)
 	TRANSIENT(struct qsbr_head retire)
 	DERIVED(struct cluster *cluster)
 
-	KEPT(atomic_uint worker, conn.worker) /* of its place; changes once at most, under the lock */
-	DERIVED(atomic_uint holder) /* as `worker` once it has arrived; ROUTE_WORKER before it leaves and after its end */
-	DERIVED(atomic_bool is_served) /* that worker has its connection; link.id is valid, and stays */
+	/* The worker that the route is assigned to.  Changes at most once, under links_lock(). */
+	KEPT(atomic_uint worker, conn.worker)
+	/*
+	 * The worker that may access route_own: ROUTE_WORKER at first, nobody during the move, then
+	 * `worker`, and ROUTE_WORKER again after the connection has ended.
+	 */
+	DERIVED(atomic_uint holder)
+	DERIVED(atomic_bool is_served) /* `worker` has the connection, and link.id is valid */
 	TRANSIENT(atomic_uint post) /* enum route_post_bit */
-	TRANSIENT(_Atomic enum reason verdict, ended_for) /* written before POST_CLOSED and POST_ENDED */
+	/*
+	 * Why the route is to be closed, and why it has ended.  Written before POST_CLOSED and
+	 * POST_ENDED, respectively.
+	 */
+	TRANSIENT(_Atomic enum reason verdict, ended_for)
 );
 
 #define route_own(r) OWNED(owner_is((r)->holder), (r)->unchecked_own)
@@ -130,18 +173,19 @@ struct route MEMBERS(
 
 struct member_roster {
 	LIST_HEAD(, route) routes;
-	int64_t pool_size; /* its own; 0: one route carries all accounts */
+	int64_t pool_size; /* the other server's pool size; 0: one route carries all accounts */
 };
 
 struct member_books {
-	unsigned first_worker;		  /* of slot 0; the other places follow in turn */
-	bool is_spread;			  /* a route to it has moved */
+	unsigned first_worker; /* the worker for pool slot 0; further routes go round robin */
+	bool is_spread;			  /* a route to this server has moved off ROUTE_WORKER */
 	struct mono grown;		  /* when its latest route was registered */
-	struct buf urls[ROUTE_URL_KINDS]; /* for clients, each followed by a line feed */
+	/* The server's client URLs, each followed by a line feed. */
+	struct buf urls[ROUTE_URL_KINDS];
 };
 
 struct member {
-	struct cluster_server server; /* first; `next` belongs to the cluster's roster */
+	struct cluster_server server; /* must be first; `next` links cluster_roster.members */
 	struct cluster *cluster;
 	struct member_roster unchecked_roster;
 	struct member_books unchecked_books;
@@ -152,30 +196,39 @@ struct member {
 #define member_books(m) OWNED(owner_is(ROUTE_WORKER), (m)->unchecked_books)
 
 struct cluster_permits {
-	struct qsbr_head retire;	  /* first */
+	struct qsbr_head retire; /* must be first: pointers to it are cast to this struct */
 	struct permit *imports, *exports; /* NULL: everything */
 };
 
 struct cluster_roster {
 	LIST_HEAD(, route) routes;
 	struct cluster_server *members;
-	struct id_table dedicated; /* accounts, by number */
+	struct id_table dedicated; /* the accounts that have routes of their own, by number */
 	int64_t pool_size;	   /* as configured */
 };
 
 struct cluster_books {
 	LIST_HEAD(, target) targets;
-	struct id_table by_hash; /* the members, by the short hash of the id */
+	/* The other servers (struct member), by the short hash of the id. */
+	struct id_table by_hash;
 	struct cluster_observer *observers;
-	unsigned next_worker; /* first_worker of the next member */
-	uint64_t last_target; /* its number */
-	uint64_t withdrawal_asked, withdrawal_pinged; /* the numbers for the next round of pings, and of this one; 0: none */
+	unsigned next_worker; /* member_books.first_worker for the next server that joins */
+	uint64_t last_target; /* the last target.number given out */
+	/*
+	 * Numbers from cluster_confirm_withdrawal(): the one that waits for the next round of
+	 * PINGs, and the one that the current round confirms; 0: none.
+	 */
+	uint64_t withdrawal_asked, withdrawal_pinged;
 	bool lame;
 };
 
-struct cluster_urls { /* ROUTE_WORKER changes them.  Only locking them yields them to others (urls.c) */
+/*
+ * The client URLs of the whole cluster.  ROUTE_WORKER writes them; other workers read them under
+ * urls_lock.
+ */
+struct cluster_urls {
 	struct buf lists[ROUTE_URL_KINDS];
-	size_t own_bytes[ROUTE_URL_KINDS]; /* of this server's URLs, which come first */
+	size_t own_bytes[ROUTE_URL_KINDS]; /* length of this server's URLs, which start each list */
 };
 
 struct cluster {
@@ -186,7 +239,11 @@ struct cluster {
 	struct interest_observer interest;
 	_Atomic unsigned nmembers;
 	struct cluster_permits *_Atomic permits; /* any worker may read them without the lock (qsbr) */
-	atomic_bool is_pausing; /* for the next front, so routes pass fences without parsing, and fenced input stays paused */
+	/*
+	 * Input has stopped for a hand-over.  Routes then pass fences (fence.c) without parsing, so
+	 * input that the system account's route has held back must stay paused.
+	 */
+	atomic_bool is_pausing;
 	pthread_mutex_t urls_lock; /* each new client reads the URLs, so they do not share the lock of the links */
 	struct cluster_urls unchecked_urls;
 };
@@ -202,28 +259,34 @@ cluster_options(const struct cluster *cl)
 	return (&OWNED(owner_is(ROUTE_WORKER), *cl->w)->settings->o);
 }
 
-/* route_options - those of its worker, and only for that worker. */
+/* route_options - the options of the route's worker.  Only that worker may call it. */
 static inline const struct options *
 route_options(const struct route *r)
 {
 	return (&route_conn(r)->worker->settings->o);
 }
 
-/* route_has - any of these bits of post.  Any worker. */
+/* route_has - whether any of these POST_* bits is set.  Any worker may call it. */
 static inline bool
 route_has(const struct route *r, unsigned post)
 {
 	return ((r->post & post) != 0);
 }
 
-/* route_is_served_by - that worker may use its connection.  Other workers than ROUTE_WORKER ask under the lock. */
+/*
+ * route_is_served_by - whether `w` may use the route's connection.  Workers other than ROUTE_WORKER
+ * must hold links_lock().
+ */
 static inline bool
 route_is_served_by(const struct route *r, const struct worker *w)
 {
 	return (r->worker == w->index && r->is_served);
 }
 
-/* route_outlet - OUTLET_NONE unless it is served.  Any worker. */
+/*
+ * route_outlet - the handle for sending messages on the route; OUTLET_NONE while it moves between
+ * workers or after it has ended.  Any worker may call it.
+ */
 static inline struct outlet
 route_outlet(const struct route *r)
 {
@@ -241,60 +304,99 @@ struct str cluster_random_text(struct cluster *, char *out, size_t n);
 
 struct member *member_find(const struct cluster *, struct str id);
 struct route *member_route_at(const struct member *, struct route_place); /* NULL: none, or closed */
-struct route *member_route_for(const struct member *, const struct account *); /* likewise; any worker */
+/* member_route_for - the open route that carries the account, or NULL.  Any worker may call it. */
+struct route *member_route_for(const struct member *, const struct account *);
 struct route *member_any_route(const struct member *);
-bool member_has_post(const struct member *, unsigned post); /* a route that is not closed has */
+/* member_has_post - whether an open route to this server has any of these POST_* bits. */
+bool member_has_post(const struct member *, unsigned post);
 
-/* member_lacks - finds a place without a route; `turn` varies the choice among dedicated ones. */
+/*
+ * member_lacks - finds a pool slot or dedicated account that has no route to this server.  `turn`
+ * varies the choice among dedicated accounts.  False: no route is missing.
+ */
 bool member_lacks(const struct member *, uint64_t turn, struct route_place *);
 
-/* member_register - or closes the route.  member_leave - the route has ended. */
+/*
+ * member_register - ends the handshake: adds the route to the server that the INFO names, or closes
+ *	it.
+ * member_leave - removes an ended route, and with the last route its server.
+ */
 void member_register(struct route *, const struct link_info *);
 void member_leave(struct route *);
 void member_free(struct member *);
 
-/* member_inherit - registers a route of the previous front, in the place that the INFO names.  0; -1: the reason. */
+/*
+ * member_inherit - registers a handed-over route, in the pool slot or for the account that the INFO
+ * names.  0; -1: err has the reason.
+ */
 int member_inherit(struct route *, const struct link_info *, unsigned first_worker, struct err *);
 
 /* ---- route.c ---- */
 
-struct route *route_new(struct cluster *, const struct local_adopt *, struct target *); /* or NULL */
-void route_remove(struct route *); /* it has ended */
+/*
+ * route_new - the target is NULL for an accepted socket.  On failure, closes the socket and returns
+ * NULL.
+ */
+struct route *route_new(struct cluster *, const struct local_adopt *, struct target *);
+void route_remove(struct route *); /* unlists a route that has ended, and schedules its freeing */
 void route_free(struct route *);
 
 /* route_next_of - the routes that this worker serves.  `at` begins as 0.  NULL: no more. */
 struct route *route_next_of(const struct worker *, uint32_t *at);
 
 /* On the route's worker: */
-struct account *route_account_for_interest(struct worker *, struct str name); /* made if unknown; NULL: it cannot be */
+/*
+ * route_account_for_interest - finds the account, or creates it empty.  NULL: it cannot be created.
+ */
+struct account *route_account_for_interest(struct worker *, struct str name);
 void route_take_sub(struct route *, const struct link_sub *);
-void route_begin_traffic(struct route *); /* after our interest was sent */
+void route_begin_traffic(struct route *); /* call once our interest has been sent on the route */
 void route_reload(struct route *, const struct options *old);
-void route_review_subs(struct route *); /* by our exports, and for a new observer of interest */
+/*
+ * route_review_subs - drops the subscriptions that our export permissions now forbid, and calls
+ * link_report_subs().
+ */
+void route_review_subs(struct route *);
 void route_ended(struct route *, const struct worker *, enum reason);
 
 /* ---- post.c ---- */
 
-/* Any worker.  route_wake - that worker is to look at its routes.  route_post - bits for one of the two workers. */
+/*
+ * Any worker may call these; `by` is the caller.
+ * route_wake - makes `worker` run cluster_turn().
+ * route_post - sets POST_* bits, and wakes the worker that handles them.
+ */
 void route_wake(const struct worker *by, unsigned worker);
 void route_post(struct route *, const struct worker *by, unsigned post);
 void route_close(struct route *, const struct worker *by, enum reason);
-void route_send_sub(struct route *, const struct worker *by, const char *verb, const struct link_sub *); /* under the lock */
+/*
+ * route_send_sub - writes the line, or queues it for the route's worker.  The caller holds
+ * links_lock().
+ */
+void route_send_sub(struct route *, const struct worker *by, const char *verb, const struct link_sub *);
 void route_collect(void *cluster, struct worker *);
 
-void route_send_line(struct route *, struct link_line *); /* as INFO, and frees the line */
+void route_send_line(struct route *, struct link_line *); /* sends it as INFO, and frees it */
 void route_ping_since(struct route *, int64_t time);
 
-/* From the parser of the route.  route_forget_pooled - drops the subscriptions of its account that came through the pool.
- * route_pass_info - to route_take_news(), from another worker.  route_move - under the lock. */
+/*
+ * Called while the route's input is being parsed.
+ * route_forget_pooled - drops the dedicated account's subscriptions from the pooled routes.
+ * route_pass_info - passes an INFO from another worker to route_take_news() on ROUTE_WORKER.
+ * route_move - moves the route to worker `to`.  The caller holds links_lock().
+ */
 void route_forget_pooled(struct route *dedicated);
 void route_pass_info(struct route *, struct str json);
 void route_move(struct route *, unsigned to);
-void route_departs(struct worker *, const struct local_move *); /* for conn_kind */
+void route_departs(struct worker *, const struct local_move *); /* for conn_kind.departs */
 
 /* ---- fence.c: on the route's worker ---- */
 
-void fence_hold_output(struct route *, struct str subject); /* before a message is written */
+/*
+ * fence_hold_output - call before writing a message.  On the system account's route, holds the
+ * output until the other routes have caught up.
+ */
+void fence_hold_output(struct route *, struct str subject);
 bool fence_holds_input(struct server_link *, const struct parser_pub *);
 void fence_turn(struct route *);
 
@@ -303,7 +405,8 @@ void fence_turn(struct route *);
 void withdrawal_turn(struct cluster *);
 
 /* On the route's worker: */
-void withdrawal_ping(struct route *); /* for POST_CONFIRM, when the lines are sent */
+/* Handles POST_CONFIRM; call after sending the queued lines. */
+void withdrawal_ping(struct route *);
 void withdrawal_take_pong(struct route *);
 
 /* ---- greeting.c ---- */
@@ -313,71 +416,101 @@ void route_greet(struct conn *);
 void route_send_info(struct route *, bool handshake);
 void route_send_dedication(struct route *, struct str account, struct str request);
 void route_introduce(const struct route *fresh, const struct link_info *);
-void route_take_news(struct route *, const struct link_info *); /* an INFO after the first */
+/* route_take_news - handles an INFO that arrives after the handshake. */
+void route_take_news(struct route *, const struct link_info *);
 
 /* On the route's worker: */
 void route_on_connect(struct server_link *, struct str json);
 void route_on_info(struct server_link *, const struct link_info *);
-void route_check_login(struct route *); /* again */
+void route_check_login(struct route *); /* checks the saved CONNECT against the current settings */
 enum keeping route_keeping(const struct conn *);
 
 /* ---- announce_interest.c ---- */
 
-/* Any worker. */
+/* Any worker may call these two. */
 bool route_shows_origin(const struct route *, struct str leaf_cluster);
 void announce_change(void *cluster, const struct interest_change *);
 
-/* Except for announce_exports, the caller has held the lock since the change that makes the call necessary. */
+/*
+ * Except for announce_exports(), the caller must have held links_lock() since the change of routes
+ * or permissions that makes the call necessary.
+ */
 void announce_account(struct route *, struct account *);
-void announce_all(struct route *); /* of the accounts that it carries */
+void announce_all(struct route *); /* sends the interest of all accounts that the route carries */
 
-/* announce_imports - our import permissions were `old`.  announce_exports - its exports were. */
+/*
+ * Send the changes of interest that follow from new permissions.
+ * announce_imports - our import permissions have changed from `old`.
+ * announce_exports - the other server's export permissions have changed from `old`.
+ */
 void announce_imports(struct route *, const struct permit *old);
 void announce_exports(struct route *, const struct permit *old);
 
 /* ---- permissions.c ---- */
 
-/* permissions_compile - leaves NULL where everything is allowed.  0; -1: no memory, or an invalid subject.
- * permissions_load - ours.  NULL: likewise. */
+/*
+ * permissions_compile - stores NULL if everything is allowed.  0; -1: no memory, or an invalid
+ *	subject.
+ * permissions_load - compiles this server's cluster permissions.  NULL: one of the same errors.
+ */
 int permissions_compile(const struct link_subjects *, bool imports, struct permit **);
 struct cluster_permits *permissions_load(const struct options *);
 void permissions_free(struct qsbr_head *);
 
-void permissions_print(struct buf *, const struct link_info *); /* as in struct route_report */
+/* permissions_print - writes the INFO's import and export permissions, a line of JSON each. */
+void permissions_print(struct buf *, const struct link_info *);
 bool permissions_import(const struct permit *, struct str subject);
 bool permissions_export(const struct permit *, struct str subject);
 
 /* ---- target.c ---- */
 
 struct target {
-	struct dial dial; /* first */
+	struct dial dial; /* must be first: pointers to it are cast to this struct */
 	LIST_ENTRY(target) entry;
 	struct cluster *cluster;
 	struct server_url url;
-	struct sightings sightings; /* if its host is a name */
-	struct route *opening; /* until its first PONG */
-	int64_t failures;      /* in a row */
-	uint64_t number, former_number; /* in this front's image, and in that of the previous one */
+	/* If the host is a name: which server answered at each address. */
+	struct sightings sightings;
+	struct route *opening; /* the route dialled last, until its first PONG; else NULL */
+	int64_t failures;      /* consecutive failed attempts */
+	/*
+	 * The id by which routes refer to the target in a hand-over: in this front, and in the
+	 * previous one.
+	 */
+	uint64_t number, former_number;
 	enum gossip gossip;
 	unsigned routes;
 	bool configured, dialling;
-	bool is_balanced;      /* it has led to this server, by an address that is not this server's */
-	bool removed;	       /* it is freed with its last route */
-	char id[ROUTE_ID_MAX]; /* of the server last seen there */
+	/*
+	 * The URL seems to be a load balancer: it has led back to this server, by an address that
+	 * is not ours.
+	 */
+	bool is_balanced;
+	bool removed; /* a reload has removed the URL; the target is freed with its last route */
+	char id[ROUTE_ID_MAX]; /* id of the server last seen at this URL */
 };
 
-void targets_configure(struct cluster *); /* follows cluster.routes */
+void targets_configure(struct cluster *); /* adds and removes targets to match cluster.routes */
 void targets_discover(struct cluster *, const struct link_info *);
-void targets_wake(struct cluster *); /* a route may be missing */
-void targets_route_answered(struct route *); /* its id is known */
+void targets_wake(struct cluster *); /* dials each idle target whose server lacks a route */
+/* Call when the first INFO has given the server's id. */
+void targets_route_answered(struct route *);
 void targets_route_works(struct route *);
 void targets_route_ended(struct route *);
 void targets_free(struct cluster *);
 bool targets_reach(const struct cluster *, const char *id, bool configured_only);
-const char *target_lost_server(const struct target *); /* its id, or "" if none was seen; NULL: none is lost */
+/*
+ * target_lost_server - the id of a server at this URL to which there is no route, or "" if no
+ * server has ever answered.  NULL: none is missing.
+ */
+const char *target_lost_server(const struct target *);
 const char *target_tls_name(const struct target *);
 
-/* targets_unpack - 0; -1: the reason.  targets_inherited - by its number in that image; NULL: none. */
+/*
+ * Saving and restoring the targets in a hand-over.
+ * targets_unpack - 0; -1: err has the reason.
+ * targets_inherited - finds a target by its number in the previous front; NULL: none.
+ */
 void targets_pack(const struct cluster *, struct image_out *);
 int targets_unpack(struct cluster *, const struct image_target *, struct err *);
 struct target *targets_inherited(const struct cluster *, uint64_t number);
@@ -387,7 +520,7 @@ struct target *targets_inherited(const struct cluster *, uint64_t number);
 void urls_write_own(const struct cluster *, struct json_out *);
 void urls_write_member(const struct member *, struct json_out *);
 void urls_take(struct member *, const struct link_info *);
-bool urls_collect(struct cluster *); /* true: a list has changed */
-void urls_update(struct cluster *);  /* and clients are told */
+bool urls_collect(struct cluster *); /* rebuilds the lists of client URLs; true: one has changed */
+void urls_update(struct cluster *);  /* calls urls_collect(), and sends any change to the clients */
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * sightings - which server has answered at each address of a name.  One name may stand for the whole cluster, so its target
- * is dialled until every address is known to lead to this server or to a member with all its routes.  ROUTE_WORKER only.
+ * sightings - which server has answered at each address of a route URL's host name.  One name may
+ * stand for the whole cluster, so the URL is dialled until every address is known to lead to this
+ * server or to one to which no route is missing.  ROUTE_WORKER only.
  */
 #ifndef FRONT_ROUTE_SIGHTINGS_H
 #define FRONT_ROUTE_SIGHTINGS_H
@@ -13,15 +14,18 @@ struct sighting {
 	char id[ROUTE_ID_MAX]; /* empty: nobody has answered there */
 };
 
-struct sightings { /* zeroed, it has none */
+struct sightings { /* a zeroed struct is empty and ready for use */
 	struct sighting *at;
 	size_t n;
 };
 
-/* sightings_follow - a new answer for the name: forgets the addresses that it lacks.  Without memory it forgets all. */
+/*
+ * sightings_follow - replaces the addresses with those of a new lookup, keeping the server ids of
+ * the ones that remain.  If memory runs out, the list becomes empty.
+ */
 void sightings_follow(struct sightings *, struct str addresses);
 
-/* sightings_note - true: it is the first server that has answered at that address. */
+/* sightings_note - records that server `id` has answered at the address.  True: none had before. */
 bool sightings_note(struct sightings *, const uint8_t *address, const char *id);
 
 bool sightings_include(const struct sightings *, const char *id);
