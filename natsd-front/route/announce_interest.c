@@ -1,14 +1,14 @@
 /*
- * Our interest on routes: RS+ for that of clients, LS+ with the origin for that of leaf nodes.  What
- * the other server cannot tell apart is added to the RS+ line.
+ * Announces our interest on routes: RS+ for clients' subscriptions, LS+ with the origin cluster for
+ * those of leaf nodes.  If the other server does not support that LS+, they are counted in the RS+.
  */
 #include "config.h"
 
 #include "natsd-front/route/route.h"
 
-struct pass { /* over the interest of the accounts that a route carries */
+struct pass { /* one walk over the interest of the accounts that a route carries */
 	struct route *route;
-	/* 1: announce it; -1: withdraw it; 0: neither. */
+	/* Returns 1 to announce the subject, -1 to withdraw it, 0 to send nothing. */
 	int (*verdict)(const struct pass *, struct str subject);
 	const struct permit *old;
 };

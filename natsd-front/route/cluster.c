@@ -39,7 +39,7 @@ cluster_rename(struct route *by, struct str name, bool generated)
 	name_changed(by->cluster);
 }
 
-/* ---- dedicated accounts ---- */
+/* ---- dedicated accounts: those with a route of their own ---- */
 
 struct account *
 cluster_dedicate(struct cluster *cl, struct str name)
@@ -149,7 +149,10 @@ cluster_new(struct worker *w, struct err *e)
 	return (cl);
 }
 
-/* Those that ended or moved after the last turn of ROUTE_WORKER or of their own. */
+/*
+ * Frees the routes and servers that are left at shutdown: a route may have ended, or been sent to
+ * another worker, after the last turn of the worker that would have cleaned it up.
+ */
 static void
 free_routes(struct cluster *cl)
 {
@@ -271,7 +274,8 @@ reload_permissions(struct cluster *cl)
 	links_lock(cl->links);
 	cl->permits = fresh;
 	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster) {
-		if (route_facts(r)->member == NULL) { /* it may have been sent the old ones */
+		/* A route that is still in its handshake may have been sent the old permissions. */
+		if (route_facts(r)->member == NULL) {
 			route_close(r, cl->w, REASON_ROUTE_REMOVED);
 			continue;
 		}

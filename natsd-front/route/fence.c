@@ -1,11 +1,14 @@
 /*
- * Keeps the system account's route behind the routes to the same server that other workers have.
+ * Keeps messages on the system account's route from overtaking the other routes to the same server,
+ * which may run on other workers.
  *
- * The reply that a stream exists travels on the former, and the stream's subscriptions on one of the latter.  So a
- * message on the system account's route, unless it is Raft's, is neither written nor parsed until each of those
- * routes has passed a fence: it has written its output, and parsed one more read.  One fence serves all messages
- * that waited when it was set.  A route that has nothing to write or parse is not asked, so idle workers stay asleep.
- * Raft's messages wait behind the others, so a route with a backlog of messages passes without finishing it.
+ * The reply that a stream exists travels on the system account's route, but the stream's
+ * subscriptions on another one.  So a message on the system account's route, unless it is Raft's,
+ * is neither written nor parsed until each of those routes has passed a fence: it has written its
+ * output, and parsed one more read.  One fence serves all messages that waited when it was set.  A
+ * route that has nothing to write or parse is not asked, so idle workers stay asleep.  Raft's
+ * messages wait behind the others, so a route with a backlog of messages passes without finishing
+ * it.
  */
 #include "config.h"
 
@@ -64,7 +67,11 @@ has_unread_input(struct route *r)
 	bool has_input;
 	char byte;
 
-	links_lock(r->cluster->links); /* route_ended() takes it between POST_CLOSED and the end of the socket */
+	/*
+	 * The lock keeps the descriptor open: route_ended() takes it after setting POST_CLOSED and
+	 * before the socket is closed.
+	 */
+	links_lock(r->cluster->links);
 	has_input = !route_has(r, POST_CLOSED) &&
 	    (recv(route_facts(r)->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != -1 || errno != EAGAIN);
 	links_unlock(r->cluster->links);
@@ -80,7 +87,11 @@ has_records(const struct worker *w)
 	return (false);
 }
 
-/* Its worker's rest comes last: what has left the socket, the post or a ring before was finished by then. */
+/*
+ * Whether a route of another worker has nothing to write or parse.  owner->rests (the worker is
+ * between turns) is read last: whatever it took from the socket, the queued lines or a ring before
+ * the other tests is then finished.
+ */
 static bool
 is_idle(struct route *r, bool with_input)
 {
@@ -115,7 +126,8 @@ lift_fence(struct route *r)
 		return;
 	c->flags |= CONN_FENCED;
 	conn_resume(c, CONN_PAUSE_SESSION);
-	(void)conn_input_in_order(c); /* behind the messages that the other routes have parsed */
+	/* Resume parsing, after delivering the messages that the other routes have parsed. */
+	(void)conn_input_in_order(c);
 }
 
 static void
@@ -125,9 +137,12 @@ lift_if_passed(struct route *r)
 		lift_fence(r);
 }
 
-/* ---- the other routes ---- */
+/* ---- the routes that the system account's route waits for ---- */
 
-/* It gets the budget of a whole turn, whatever the worker's other connections have used. */
+/*
+ * Parses the route's buffered input, and one more read per fence.  The route gets the work budget
+ * of a whole turn, whatever the worker's other connections have used.
+ */
 static void
 parse_ahead(struct route *r)
 {
@@ -146,14 +161,21 @@ parse_ahead(struct route *r)
 	}
 }
 
-/* After parse_ahead(): its messages have used up that budget, or wait for a full ring. */
+/*
+ * After parse_ahead(): whether the route's messages have used up the turn's budget, or wait for a
+ * full ring.
+ */
 static bool
 has_backlog(const struct conn *c)
 {
 	return (c->worker->receivers_left == 0 || ((c->paused & CONN_PAUSE_RING) != 0 && conn_held(c).n != 0));
 }
 
-/* A connection in a list holds input, or may not parse any.  It is in none at some turn's end between two reads. */
+/*
+ * Parses and flushes the route, then tells ROUTE_WORKER that the system account's route need not
+ * wait for it any more.  While the connection is in a wait list (c->at), it has unparsed input or
+ * may not parse, and a later turn tries again.  Even a busy one leaves the lists between two reads.
+ */
 static void
 try_to_pass(struct route *r)
 {
@@ -161,7 +183,11 @@ try_to_pass(struct route *r)
 	struct worker *w = c->worker;
 
 	parse_ahead(r);
-	if (w->retire.step == RETIRE_INPUT) { /* Raft's announcement of the pause may wait behind this fence */
+	/*
+	 * Input has stopped for a hand-over.  Pass anyway, since Raft's announcement of that pause
+	 * may be waiting on the system account's route.
+	 */
+	if (w->retire.step == RETIRE_INPUT) {
 		r->cluster->is_pausing = true;
 	} else if (c->state == CONN_CLOSING || (c->at != NULL && !has_backlog(c))) {
 		links_room(w)->routes_are_fenced = true;

@@ -85,7 +85,10 @@ write_server(struct json_out *j, const struct options *o)
 	cluster_write_permissions(j, str_of(o->cluster_permissions));
 }
 
-/* Nobody signs the nonce of a route. */
+/*
+ * Adds the INFO fields that only the handshake has.  The nonce is never signed on a route, so it
+ * need not be cryptographically random.
+ */
 static void
 write_handshake(struct json_out *j, const struct route *r)
 {
@@ -119,7 +122,11 @@ route_send_info(struct route *r, bool handshake)
 	route_send_line(r, &line);
 }
 
-/* A frozen server accepts connections, and must not keep a name's other addresses waiting until it is found stale. */
+/*
+ * Whether the short authentication timeout applies.  It does to accepted routes that need a login,
+ * and to a host name with several addresses: a frozen server still accepts, and would delay trying
+ * the others.
+ */
 static bool
 must_answer_soon(const struct route *r)
 {
@@ -128,7 +135,10 @@ must_answer_soon(const struct route *r)
 	return (t != NULL ? t->sightings.n > 1 : cluster_options(r->cluster)->cluster_user[0] != '\0');
 }
 
-/* With a pool or compression, the INFO of the side that dials depends on that of the other. */
+/*
+ * Starts the handshake.  With a route pool or compression, the dialling side delays its INFO, whose
+ * content depends on the other server's INFO.
+ */
 void
 route_greet(struct conn *c)
 {
@@ -145,7 +155,10 @@ route_greet(struct conn *c)
 		route_send_info(r, true);
 }
 
-/* Without the account, it confirms the request. */
+/*
+ * Asks the other server to give the account a route of its own.  With an empty account, confirms
+ * that server's request with the id `request` instead.
+ */
 void
 route_send_dedication(struct route *r, struct str account, struct str request)
 {
@@ -185,7 +198,10 @@ introduce_to(const struct cluster_server *to, const struct route *fresh, const s
 	cluster_send_info(to, &line);
 }
 
-/* nats-server dials the pool and each dedicated route of a new server only when told of that one. */
+/*
+ * Tells the other servers about the server of a new route.  This is done for the pool and for each
+ * dedicated route, since nats-server dials only the ones that it is told about.
+ */
 void
 route_introduce(const struct route *fresh, const struct link_info *info)
 {
@@ -227,7 +243,10 @@ route_is_cluster_name(struct str name)
 	return (name.n < CLUSTER_NAME_MAX && !str_eq(name, STR("_")));
 }
 
-/* A generated name gives way to a configured one, and to a greater generated one, but only in a greeting. */
+/*
+ * Settles differing cluster names; false: they conflict.  During the handshake only, our generated
+ * name gives way to a configured one, or to a generated one that sorts higher.
+ */
 static bool
 agree_on_name(struct route *r, const struct link_info *info)
 {
@@ -309,7 +328,7 @@ route_on_connect(struct server_link *l, struct str json)
 	link_read_info(l, json, take_connect);
 }
 
-/* False: another INFO will follow, compressed. */
+/* Agrees on compression.  False: the handshake continues with another INFO, which is compressed. */
 static bool
 negotiate(struct route *r, struct str remote)
 {
@@ -370,7 +389,10 @@ take_first_info(struct route *r, const struct link_info *info)
 	}
 }
 
-/* A server whose reload dedicates an account asks the others to do so too. */
+/*
+ * Handles a request, or its confirmation, to give an account a route of its own.  A server sends
+ * the request when a reload adds the account to cluster.accounts.
+ */
 static void
 take_dedication(struct route *r, const struct link_info *info)
 {

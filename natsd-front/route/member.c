@@ -1,4 +1,7 @@
-/* The other servers, and which route has which place. */
+/*
+ * The other servers of the cluster, and which route to each has which pool slot or dedicated
+ * account.
+ */
 #include "config.h"
 
 #include <stdlib.h>
@@ -65,7 +68,7 @@ fnv1a(const char *name)
 	return (hash);
 }
 
-/* Each server spreads the accounts by its own pool size. */
+/* Accounts are hashed to slots by our own pool size, even if the other server's differs. */
 struct route *
 member_route_for(const struct member *m, const struct account *a)
 {
@@ -194,7 +197,10 @@ accept_dedicated(struct route *r, struct str name, int64_t pool_size)
 		link_refuse(route_link(r), REASON_PROTOCOL, "No route for account \"%s\"", a->name);
 }
 
-/* The side that dialled chooses. */
+/*
+ * Assigns the route its pool slot or dedicated account, which the dialling side chooses.  False:
+ * the route is closing.
+ */
 static bool
 find_place(struct route *r, const struct member *m, const struct link_info *info, int64_t pool_size)
 {
@@ -226,9 +232,11 @@ is_system_route(const struct route *r)
 }
 
 /*
- * Raft's messages leave through ROUTE_WORKER, so the route that carries them stays there.  With two workers, one more
- * step for JetStream's replies would cost more than the second worker gains.  Subscriptions cannot move.
- * A place keeps its worker, so the messages of a route that connects again follow those of the former one.
+ * Chooses the worker for a route.  It stays on ROUTE_WORKER if it carries Raft's messages, which
+ * leave through that worker; if it has subscriptions already, which cannot move; or if there are
+ * only two workers, where the extra hop for JetStream's replies would cost more than it gains.  A
+ * slot or dedicated account always gets the same worker, so messages stay in order across a
+ * reconnect.
  */
 static unsigned
 worker_for(const struct route *r)
@@ -244,7 +252,10 @@ worker_for(const struct route *r)
 	return ((member_books(f->member)->first_worker + (unsigned)place) % workers);
 }
 
-/* No change of interest may come between the route's entry in the list and the walk. */
+/*
+ * Lists the route and sends it all our interest under one hold of the lock, so that no change of
+ * interest comes between the two.
+ */
 static void
 start_announcing(struct route *r)
 {
@@ -319,7 +330,10 @@ member_register(struct route *r, const struct link_info *info)
 	start_traffic(r, info, first);
 }
 
-/* A slot may lie beyond a pool that the other server has just made smaller. */
+/*
+ * Restores a handed-over route's pool slot or dedicated account; false: invalid or taken.  The slot
+ * is checked against POOL_MAX, since the other server may just have made its pool smaller.
+ */
 static bool
 inherit_place(struct route *r, const struct member *m, const struct link_info *info)
 {
@@ -334,7 +348,10 @@ inherit_place(struct route *r, const struct member *m, const struct link_info *i
 	    (!is_system_route(r) || r->worker == ROUTE_WORKER) && (m == NULL || member_route_at(m, place) == NULL));
 }
 
-/* The observers have no links yet, since routes come first in an image. */
+/*
+ * Notifying the observers (gateways, leaf nodes) sends nothing here: a hand-over restores routes
+ * before their connections.
+ */
 int
 member_inherit(struct route *r, const struct link_info *info, unsigned first_worker, struct err *e)
 {

@@ -1,11 +1,14 @@
-/* What ROUTE_WORKER and the worker of a route leave for each other, and the move from the one to the other. */
+/*
+ * Work that ROUTE_WORKER and a route's own worker queue for each other ("post"), and moving a route
+ * from ROUTE_WORKER to its own worker.
+ */
 #include "config.h"
 
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/move.h"
 #include "natsd-front/route/route.h"
 
-/* ---- leaving post ---- */
+/* ---- queueing work for another worker ---- */
 
 void
 route_wake(const struct worker *by, unsigned worker)
@@ -46,14 +49,20 @@ close_for_memory(struct route *r, const struct worker *by)
 	route_close(r, by, REASON_WRITE_ERROR);
 }
 
-/* Under the lock.  A line must not overtake those that wait. */
+/*
+ * Whether worker `by` may write to the route directly, without overtaking queued lines.  The caller
+ * holds links_lock().
+ */
 static bool
 may_write_now(const struct route *r, const struct worker *by)
 {
 	return (route_is_served_by(r, by) && !route_has(r, POST_LINES));
 }
 
-/* Under the lock.  Room for n bytes of lines; NULL: the route is closed. */
+/*
+ * Reserves n bytes in the lines queued for the route's worker.  NULL: the route is closed.  The
+ * caller holds links_lock().
+ */
 static char *
 line_room(struct route *r, const struct worker *by, size_t n)
 {
@@ -145,7 +154,7 @@ post_forget(struct route *r, struct account *a)
 	links_unlock(r->cluster->links);
 }
 
-/* The input of this route waits until ROUTE_WORKER takes POST_WAITS back. */
+/* Pauses the route's input until ROUTE_WORKER clears POST_WAITS. */
 static void
 wait_for_cluster(struct route *r, unsigned post)
 {
@@ -156,7 +165,10 @@ wait_for_cluster(struct route *r, unsigned post)
 	route_post(r, c->worker, POST_WAITS | post);
 }
 
-/* With a subscription on both routes, the other server would get a message twice. */
+/*
+ * With a subscription on both a pooled and the dedicated route, the other server would get a
+ * message twice.
+ */
 void
 route_forget_pooled(struct route *dedicated)
 {
@@ -185,7 +197,7 @@ route_pass_info(struct route *r, struct str json)
 
 /* ---- the route's own worker ---- */
 
-/* False: there was no such post. */
+/* Clears a bit in r->post.  False: it was not set. */
 static bool
 take(struct route *r, unsigned post)
 {
@@ -236,7 +248,10 @@ route_collect(void *cluster, struct worker *w)
 		send_lines(r);
 }
 
-/* POST_FORGET stays until the subscriptions of the last account are gone. */
+/*
+ * Drops the route's subscriptions in the accounts of route_mail.forgotten.  POST_FORGET is cleared
+ * only at the end, since a new dedicated route waits for that.
+ */
 static void
 forget_accounts(struct route *r, struct worker *w)
 {
@@ -261,7 +276,10 @@ forget_accounts(struct route *r, struct worker *w)
 static void
 obey(struct route *r, struct worker *w)
 {
-	bool confirms = route_has(r, POST_CONFIRM); /* read first, so that the lines before it are sent */
+	/*
+	 * Read before send_lines(), so that the PING follows all lines queued before the request.
+	 */
+	bool confirms = route_has(r, POST_CONFIRM);
 	struct conn *c = route_conn(r);
 
 	send_lines(r);
@@ -283,7 +301,7 @@ obey(struct route *r, struct worker *w)
 	fence_turn(r);
 }
 
-/* ---- the move ---- */
+/* ---- moving a route to another worker ---- */
 
 void
 route_move(struct route *r, unsigned to)
@@ -308,7 +326,7 @@ route_departs(struct worker *w, const struct local_move *m)
 	links_ring(w);
 }
 
-/* NULL: none. */
+/* Takes the next route that is being moved to this worker.  NULL: none. */
 static struct route *
 take_arrival(struct cluster *cl, const struct worker *w, struct local_move *m)
 {
@@ -325,7 +343,11 @@ take_arrival(struct cluster *cl, const struct worker *w, struct local_move *m)
 	return (r);
 }
 
-/* This worker may be a reload ahead of ROUTE_WORKER, or behind it and then applies that reload later. */
+/*
+ * Starts serving a route that has moved here; `former` are the settings it had on ROUTE_WORKER.
+ * This worker may be a reload ahead of those, or behind them, in which case it applies that reload
+ * later.
+ */
 static void
 settle(struct route *r, struct conn *c, const struct settings *former)
 {
@@ -343,7 +365,7 @@ settle(struct route *r, struct conn *c, const struct settings *former)
 		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
 	send_lines(r);
 	route_begin_traffic(r);
-	w->hooks->drain(w); /* which ends the pause of conn_arrive() */
+	w->hooks->drain(w); /* draining the rings ends the input pause that conn_arrive() set */
 }
 
 static void
@@ -362,7 +384,7 @@ receive_routes(struct cluster *cl, struct worker *w)
 	}
 }
 
-/* ---- ROUTE_WORKER ---- */
+/* ---- on ROUTE_WORKER ---- */
 
 static void
 take_info(struct route *r)
@@ -374,7 +396,8 @@ take_info(struct route *r)
 	if (link_parse_info(buf_str(route_news(r)), &info, &arena, why) == 0)
 		route_take_news(r, &info);
 	else
-		close_for_memory(r, r->cluster->w); /* its own worker could parse it */
+		/* This JSON has parsed before, so it is valid. */
+		close_for_memory(r, r->cluster->w);
 	arena_free(&arena);
 	buf_free(route_news(r));
 	(void)take(r, POST_INFO);

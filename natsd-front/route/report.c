@@ -141,7 +141,7 @@ cluster_report_free(struct route_report *all, uint32_t n)
 	free(all);
 }
 
-/* Several URLs may lead to one server. */
+/* Appends a gap unless its server is listed already: several URLs may lead to one server. */
 static int
 add_gap(struct buf *gaps, const char *where, const char *id)
 {
@@ -156,7 +156,10 @@ add_gap(struct buf *gaps, const char *where, const char *id)
 	return (buf_add(gaps, &gap, sizeof(gap)));
 }
 
-/* A server that was only discovered is not missed, since nothing says that it should come back. */
+/*
+ * A lost server is reported only if its URL is configured.  One that was only discovered may have
+ * left for good.
+ */
 int
 cluster_gaps(const struct cluster *cl, struct buf *gaps)
 {

@@ -20,8 +20,9 @@ words_of(const struct route *r)
 }
 
 /*
- * Interest is announced once, so it is kept also for an account that only a later reload brings to this server.
- * Half of all account numbers are reserved for such reloads.
+ * Finds or creates the account.  Interest is announced only once, so it must be kept even for an
+ * account that a later reload adds.  Creation stops at half of ACCOUNTS_MAX, to leave room for
+ * reloads.
  */
 struct account *
 route_account_for_interest(struct worker *w, struct str name)
@@ -179,9 +180,9 @@ route_reload(struct route *r, const struct options *old)
 		conn_close(c, REASON_CLIENT_CLOSED);
 }
 
-/* ---- the end ---- */
+/* ---- closing a route ---- */
 
-/* Nobody else can reach it any more. */
+/* Skips the ownership checks, since no other thread can reach the route any more. */
 void
 route_free(struct route *r)
 {
@@ -248,7 +249,7 @@ end(struct conn *c)
 		route_remove(r);
 }
 
-/* ---- the start ---- */
+/* ---- opening a route ---- */
 
 static const struct link_kind link_kind = {
 	.name = "Route",

@@ -9,7 +9,7 @@
 
 #define INFO_BYTES_USUAL 2048
 
-/* ---- the cluster ---- */
+/* ---- the cluster's state in a hand-over ---- */
 
 uint32_t
 cluster_count_routes(const struct cluster *cl)
@@ -40,7 +40,10 @@ cluster_pack(const struct cluster *cl, struct image_out *out)
 	targets_pack(cl, out);
 }
 
-/* Other servers may have named the cluster, and asked for dedicated routes. */
+/*
+ * Restores what the configuration does not give: other servers may have named the cluster, and
+ * asked for dedicated routes.
+ */
 int
 cluster_unpack(struct cluster *cl, const struct image_record *r, struct err *e)
 {
@@ -63,7 +66,7 @@ cluster_unpack(struct cluster *cl, const struct image_record *r, struct err *e)
 	return (0);
 }
 
-/* ---- packing a route ---- */
+/* ---- saving a route for a hand-over ---- */
 
 static void
 write_info(struct json_out *j, const struct route *r)
@@ -104,7 +107,10 @@ pack_greeting(const struct route *r, struct image_out *out)
 	buf_free(&line.text);
 }
 
-/* An image is measured while the workers run, and then only ROUTE_WORKER may read the facts of the greeting. */
+/*
+ * With out->fd == -1, the hand-over image is only measured, while the workers still run.  Only
+ * ROUTE_WORKER may then read the handshake's data, so other workers estimate its size.
+ */
 void
 route_pack(const struct conn *c, struct image_out *out)
 {
@@ -117,7 +123,7 @@ route_pack(const struct conn *c, struct image_out *out)
 	conn_pack_input(c, out);
 }
 
-/* ---- unpacking a route ---- */
+/* ---- restoring a route after a hand-over ---- */
 
 static int
 take_origin(struct route *r, const struct image_route *record, struct err *e)

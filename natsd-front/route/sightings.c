@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-/* NULL: the name does not have that address. */
+/* NULL: the host name does not resolve to that address. */
 static struct sighting *
 find(const struct sightings *all, const void *address)
 {

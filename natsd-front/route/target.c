@@ -9,10 +9,15 @@
 
 #include "natsd-front/route/route.h"
 
-#define JITTER_MS 100u /* so that two servers that dial each other do not collide again */
-#define YIELD_MS 300   /* for the other server to complete a pool that it has begun */
+/* Random delay, so that two servers that dial each other do not collide again. */
+#define JITTER_MS 100u
+/*
+ * Dialling waits this long after the other server has added a route, so that it can complete the
+ * pool.
+ */
+#define YIELD_MS 300
 #define QUICK_RETRIES 3
-#define TARGETS_MAX 1024 /* beyond these, introductions are ignored */
+#define TARGETS_MAX 1024 /* with this many targets, newly discovered servers are ignored */
 
 enum need { NEED_NONE, NEED_FIRST_ROUTE, NEED_MORE_ROUTES };
 
@@ -33,7 +38,7 @@ need_of(const struct cluster *cl, const char *id)
 	return (str_eq(str_of(id), str_of(cluster_options(cl)->server_id)) ? NEED_NONE : NEED_FIRST_ROUTE);
 }
 
-/* The greatest of any address. */
+/* The highest need_of() among the servers at the addresses of the target's host name. */
 static enum need
 need_behind(const struct target *t)
 {
@@ -47,7 +52,10 @@ need_behind(const struct target *t)
 	return (most);
 }
 
-/* Behind a load balancer, one address leads to several servers. */
+/*
+ * Whether any server that this target has reached still lacks routes.  Behind a load balancer, one
+ * address leads to several servers.
+ */
 static bool
 has_begun_a_pool(const struct target *t)
 {
@@ -67,7 +75,10 @@ seeks_behind_balancer(const struct target *t)
 	return (t->is_balanced && cluster_roster(t->cluster)->members == NULL);
 }
 
-/* A name that leads only to this server may get further addresses, so it is looked up until there is some route. */
+/*
+ * Whether the target should be dialled.  A host name that leads only to this server may get further
+ * addresses, so it is looked up again until there is some route.
+ */
 static bool
 is_needed(const struct target *t)
 {
@@ -79,7 +90,11 @@ is_needed(const struct target *t)
 	return (need_behind(t) != NEED_NONE);
 }
 
-/* Pools that are begun come first while that works, since each silent address takes a second. */
+/*
+ * Narrows the resolved addresses to those whose servers lack routes.  Until an attempt fails,
+ * servers that have some routes already are preferred, since each unresponsive address costs a
+ * second.
+ */
 static void
 on_resolved(struct dial *d)
 {
@@ -95,7 +110,8 @@ on_resolved(struct dial *d)
 	d->untried.len = 0;
 	for (const struct sighting *s = t->sightings.at; s < t->sightings.at + t->sightings.n; s++)
 		if (need_of(t->cluster, s->id) >= least)
-			(void)buf_add(&d->untried, s->address, sizeof(s->address)); /* into the room that it had */
+			/* Cannot fail: the buffer has just held all the addresses. */
+			(void)buf_add(&d->untried, s->address, sizeof(s->address));
 }
 
 static void
@@ -132,7 +148,10 @@ retry(struct target *t)
 		target_free(t);
 }
 
-/* As "localhost" has, for a server that listens only to IPv4. */
+/*
+ * Whether the host name has led to a server, so that failures at its other addresses are no error.
+ * An example is "localhost" for a server that listens only on IPv4.
+ */
 static bool
 has_dead_addresses(const struct target *t)
 {
@@ -208,7 +227,10 @@ is_worth_adding(const struct cluster *cl, struct str id, const struct server_url
 	return (id.n != 0 && member_find(cl, id) == NULL);
 }
 
-/* An introduction cannot name our interface, so a link-local address is sought on a configured one. */
+/*
+ * Gives a discovered link-local IPv6 address the zone of a configured URL, since another server
+ * cannot know the name of our interface.
+ */
 static void
 borrow_zone(const struct cluster *cl, struct server_url *url)
 {
@@ -266,7 +288,10 @@ is_loopback(const union lookup_address *a)
 	return (ntohl(a->v4.sin_addr.s_addr) >> 24 == INADDR_LOOPBACK >> 24);
 }
 
-/* A connection to an address of this machine comes from that address, or from loopback. */
+/*
+ * Whether a route that has reached this very server did so directly, not through a load balancer.
+ * A connection to an address of this machine comes from that address, or from loopback.
+ */
 static bool
 has_dialled_own_listener(const struct target *t, const struct route *r)
 {
@@ -306,7 +331,11 @@ targets_route_works(struct route *r)
 	dial_in(t, 0);
 }
 
-/* The other end closes a duplicate without a word, and refuses a name that we have given up. */
+/*
+ * Schedules the next attempt after a route has closed before its first PONG.  Causes that may pass
+ * at once get a quick retry: a duplicate route, which the other server closes without an error, a
+ * cluster name that we have since changed, or a guessed TLS name.
+ */
 static void
 opening_failed(struct target *t, const struct route *r)
 {
@@ -401,7 +430,9 @@ targets_reach(const struct cluster *cl, const char *id, bool configured_only)
 	return (false);
 }
 
-/* An address of a name at which nobody has ever answered is no loss, while another one leads to a server. */
+/*
+ * If some address of the host name has led to a server, addresses that never answered are ignored.
+ */
 const char *
 target_lost_server(const struct target *t)
 {
@@ -415,7 +446,10 @@ target_lost_server(const struct target *t)
 	return (has_answer || need_of(t->cluster, t->id) != NEED_FIRST_ROUTE ? NULL : t->id);
 }
 
-/* A server that is known by its address may have a certificate for the name of a configured one. */
+/*
+ * The name to verify in the certificate.  A server that is dialled by IP address may have a
+ * certificate for the host name of a configured URL, so attempts alternate between the two.
+ */
 const char *
 target_tls_name(const struct target *t)
 {
@@ -439,7 +473,7 @@ targets_free(struct cluster *cl)
 	}
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 void
 targets_pack(const struct cluster *cl, struct image_out *out)
@@ -483,7 +517,9 @@ discover_again(struct cluster *cl, const struct image_target *r)
 	return (t);
 }
 
-/* Each is due in the first turn, and then dialled only if its server lacks a route. */
+/*
+ * A restored target's timer fires in the first turn, but it dials only if its server lacks a route.
+ */
 int
 targets_unpack(struct cluster *cl, const struct image_target *r, struct err *e)
 {

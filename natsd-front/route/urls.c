@@ -6,7 +6,7 @@
 
 static const char *const keys[ROUTE_URL_KINDS] = { "connect_urls", "ws_connect_urls" };
 
-/* What does not fit is left out. */
+/* Appends the URL unless it is listed already or the list is full. */
 static void
 add_once(struct buf *list, struct str url)
 {
@@ -76,7 +76,7 @@ urls_update(struct cluster *cl)
 	if (!urls_collect(cl) || cl->w->stopping || cluster_books(cl)->lame || cl->links->is_inheriting)
 		return;
 	worker_say_main(cl->w, LOCAL_URLS, NULL, 0);
-	link_flush(&cl->w->main); /* routes end after the turn has done that */
+	link_flush(&cl->w->main); /* a route may end after the turn's own flush of this ring */
 }
 
 void

@@ -1,15 +1,16 @@
 /*
  * Tells natsd-js when no more messages are on their way to the subscriptions that it has withdrawn.
  *
- * Each route is pinged behind the end of our interest.  Its server sends nothing for that interest after the PONG.
- * One round of pings runs at a time, and covers all withdrawals up to its beginning.  It has no deadline; natsd-js has one.
+ * Each route gets a PING after the RS- lines, so its server sends nothing for those subscriptions
+ * after the PONG.  One round of pings runs at a time, and covers all withdrawals up to its
+ * beginning.  It has no deadline; natsd-js has one.
  */
 #include "config.h"
 
 #include "natsd-front/role/peer.h"
 #include "natsd-front/route/route.h"
 
-/* ---- ROUTE_WORKER ---- */
+/* ---- on ROUTE_WORKER ---- */
 
 void
 cluster_confirm_withdrawal(struct cluster *cl, uint64_t number)
@@ -42,7 +43,7 @@ begin_round(struct cluster *cl)
 	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
 		if (route_facts(r)->member != NULL)
 			route_post(r, cl->w, POST_CONFIRM);
-	route_wake(cl->w, ROUTE_WORKER); /* there may be no route */
+	route_wake(cl->w, ROUTE_WORKER); /* without routes, no PONG would come to end the round */
 }
 
 static void
@@ -52,7 +53,11 @@ end_round(struct cluster *cl)
 		.change = cluster_books(cl)->withdrawal_pinged };
 
 	cluster_books(cl)->withdrawal_pinged = 0;
-	cl->w->hooks->drain(cl->w); /* With the new stamp, natsd-js takes the other workers' messages first. */
+	/*
+	 * Draining the rings gives the confirmation a later ordering stamp, so natsd-js first takes
+	 * the messages that other workers have sent it.
+	 */
+	cl->w->hooks->drain(cl->w);
 	peer_send_heard(cl->w, &confirmed);
 }
 
