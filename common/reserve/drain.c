@@ -1,7 +1,9 @@
 /*
- * How pages leave the reserve: into their own file, or with all of it into one that is being removed.
+ * Moves pages out of the reserve: into the real file that they belong to, or, with the rest of that
+ * file, into the disk space of another file that is being removed.
  *
- * A real file changes only while a durable table hides those bytes, and it is synced before the table lets go of them.
+ * For crash safety, a real file is changed only where the reserve's durable table still overrides
+ * it, and is synced before the table drops those pages.
  */
 #include "config.h"
 
@@ -39,7 +41,8 @@ copy_held_pages(struct reserve *r, struct held_file *f, int to, uint64_t size)
 	return (0);
 }
 
-/* `whole`: the target has none of the file's content yet. */
+/* Copies the file's pages from the reserve to the handle `to`, and syncs it.  `whole`: copies all
+ * of the content, since `to` has none of it yet. */
 static int
 fill_real(struct reserve *r, struct held_file *f, int to, bool whole)
 {
@@ -51,7 +54,7 @@ fill_real(struct reserve *r, struct held_file *f, int to, bool whole)
 	return (sync_below(r, to));
 }
 
-/* ---- into its own file ---- */
+/* ---- moving pages into their own file ---- */
 
 static int
 make_real(struct reserve *r, struct held_file *f, int parent, const char *name)
@@ -67,7 +70,8 @@ make_real(struct reserve *r, struct held_file *f, int parent, const char *name)
 	return (fill_real(r, f, handle, f->kind == HELD_WHOLE) != 0 || (is_new && sync_below(r, parent) != 0) ? -1 : 0);
 }
 
-/* The real file gets all that the reserve holds of it.  The caller uses it, and drops it from the table afterwards. */
+/* Writes all that the reserve holds of `f` to the real file.  The caller holds a reference to `f`,
+ * and drops it from the table afterwards. */
 static int
 complete_real(struct reserve *r, struct held_file *f)
 {
@@ -90,7 +94,7 @@ drain_one(struct reserve *r, struct held_file *f)
 	return (result);
 }
 
-/* ---- into a file that is being removed ---- */
+/* ---- moving pages into a file that is being removed ---- */
 
 struct held_file *
 drain_target(struct reserve *r, uint64_t bytes)
@@ -103,7 +107,10 @@ drain_target(struct reserve *r, uint64_t bytes)
 	return (best);
 }
 
-/* Until the table changes, the target's pages lie over the same bytes in its new real file. */
+/*
+ * Overwrites the file `from` with the content of `target`, and renames it to the target's path.  A
+ * crash before the table is updated is harmless: the reserve and the new file have the same bytes.
+ */
 static int
 move_into(struct reserve *r, struct held_file *target, int handle, int from_parent, const char *from)
 {
@@ -131,7 +138,7 @@ reuse(struct reserve *r, int parent, const char *name)
 		disk_close(r->below, handle);
 		return;
 	}
-	r->renewals++; /* another thread may just have opened it */
+	r->renewals++; /* a thread that has just opened the removed file must open it again */
 	held_enter(r, target);
 	(void)move_into(r, target, handle, parent, name);
 	held_leave(r, target);
@@ -165,7 +172,7 @@ drain_removed(struct reserve *r, struct held_file *f, bool may_reuse)
 	return (result);
 }
 
-/* ---- all of it ---- */
+/* ---- emptying the whole reserve ---- */
 
 static bool
 may_fit(struct reserve *r, const struct held_file *f)
@@ -175,7 +182,8 @@ may_fit(struct reserve *r, const struct held_file *f)
 	return (disk_space(r->below, r->top, &room) != 0 || room >= MAX((uint64_t)f->pages * DISK_PAGE, f->kind == HELD_REMOVED ? 0 : 1));
 }
 
-/* 1: the table may drop it.  0: it is no longer listed, or stays for the end. */
+/* Writes `f` out of the reserve.  Returns 1 if the caller should drop it from the table; 0 if it is
+ * no longer there, or is the guard file, which goes last; -1 on error. */
 static int
 prepare_drop(struct reserve *r, struct held_file *f)
 {
@@ -187,8 +195,9 @@ prepare_drop(struct reserve *r, struct held_file *f)
 }
 
 /*
- * A few files from `f` on, with one commit.  One that fails keeps no other in the reserve.  The caller uses `f`, and instead the
- * next one afterwards, since a commit frees files that nobody uses.
+ * Drains up to DROP_MOST files, starting at `f`, with one commit; a failure does not stop the
+ * others.  Releases the caller's reference to `f`, and returns the next file with a reference,
+ * since a commit frees unreferenced files.
  */
 static struct held_file *
 drain_some(struct reserve *r, struct held_file *f, int *error)

@@ -17,7 +17,7 @@ same_path(const struct reserve_path *a, const struct reserve_path *b)
 	return (strcmp(a->text, b->text) == 0);
 }
 
-/* ---- with `names` held ---- */
+/* ---- the caller holds the `names` mutex ---- */
 
 static struct reserve_handle *
 handle_of(struct reserve *r, int number)

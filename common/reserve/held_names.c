@@ -1,7 +1,9 @@
 /*
- * Opening, making, removing and renaming, where the reserve holds a file or the file system has refused.
+ * Opening, creating, removing and renaming, when the reserve holds part of a file or the file
+ * system is full.
  *
- * A change of names that concerns the table is one commit of it.  The real files follow afterwards, while the table hides them.
+ * A change of names is made atomic by one commit of the reserve's table.  The real files are
+ * changed afterwards, while the table overrides them.
  */
 #include "config.h"
 
@@ -27,7 +29,8 @@ is_in_held_folder(struct reserve *r, const struct reserve_path *path)
 	return (has_kind(held_find(r, &folder), HELD_FOLDER));
 }
 
-/* A call on the disk below has just failed to make that name. */
+/* After the underlying disk has failed to create `path`: whether, by errno, to create it in the
+ * reserve instead. */
 static bool
 needs_reserve(struct reserve *r, const struct reserve_path *path)
 {
@@ -45,7 +48,7 @@ holds_beneath(struct reserve *r, const struct reserve_path *folder)
 	return (false);
 }
 
-/* For its open handles, before it loses its name. */
+/* Opens the real file before its path is removed, so that open handles can still reach it. */
 static int
 keep_real_open(struct reserve *r, struct held_file *f)
 {
@@ -57,7 +60,8 @@ keep_real_open(struct reserve *r, struct held_file *f)
 	return (failed ? -1 : 0);
 }
 
-/* The path is about to lose its file.  Open handles keep theirs.  1: there are some. */
+/* Detaches the file from a path that is about to be removed or replaced; open handles keep the
+ * file.  Returns 1 if there are such handles, 0 if not, -1 on error. */
 static int
 vacate(struct reserve *r, const struct reserve_path *path)
 {
@@ -70,7 +74,8 @@ vacate(struct reserve *r, const struct reserve_path *path)
 	return (handles_move(r, path, NULL));
 }
 
-/* The caller uses the result, and commits. */
+/* Adds the path to the reserve's table.  The caller must commit the table, and release the result
+ * with held_leave(). */
 static struct held_file *
 list_new(struct reserve *r, const struct reserve_path *path, enum held_kind kind)
 {
@@ -84,7 +89,7 @@ list_new(struct reserve *r, const struct reserve_path *path, enum held_kind kind
 	return (f);
 }
 
-/* The next sync commits it. */
+/* Creates a file or folder that exists only in the reserve.  The next sync makes it durable. */
 static int
 make_in_reserve(struct reserve *r, const struct reserve_path *path, enum held_kind kind)
 {
@@ -100,7 +105,8 @@ make_in_reserve(struct reserve *r, const struct reserve_path *path, enum held_ki
 
 /* ---- opening and making ---- */
 
-/* Any open file would do: the handle only has to be unique. */
+/* Returns a handle for a file that the reserve serves.  Any open file would do, since only the
+ * handle's number matters. */
 static int
 open_stand_in(struct reserve *r)
 {
@@ -185,7 +191,8 @@ is_worth_reusing(struct reserve *r, const struct reserve_path *path)
 	return (is_worth);
 }
 
-/* The real file stays hidden if it cannot be removed now. */
+/* Marks the path as removed in the reserve's table, then tries to remove the real file.  If that
+ * fails, the mark keeps it hidden. */
 static int
 remove_by_table(struct reserve *r, const struct reserve_path *path, bool may_reuse)
 {
@@ -236,7 +243,8 @@ names_unlink(struct reserve *r, const struct reserve_path *path, bool is_dir)
 
 /* ---- renaming ---- */
 
-/* Held files that hold nothing follow their real ones.  Those of the target go on for their open handles. */
+/* Updates the paths of held files and handles after a rename on the underlying disk.  A replaced
+ * file loses its name, but stays usable through its open handles. */
 static void
 follow_rename(struct reserve *r, const struct reserve_path *from, const struct reserve_path *to)
 {
@@ -269,7 +277,7 @@ rename_real(struct reserve *r, const struct reserve_path *from, const struct res
 	return (result);
 }
 
-/* Afterwards it does not depend on its real file. */
+/* Copies the whole file into the reserve, so that it no longer depends on the real file. */
 static int
 take_whole(struct reserve *r, struct held_file *f)
 {
@@ -285,7 +293,8 @@ take_whole(struct reserve *r, struct held_file *f)
 	return (0);
 }
 
-/* The real file that it replaces usually has the space for it. */
+/* Renames by copying `f` into the reserve and changing its path in the table.  Then tries to write
+ * it out again, since the file that it replaces usually provides enough space. */
 static int
 rename_in_table(struct reserve *r, struct held_file *f, const struct reserve_path *to)
 {

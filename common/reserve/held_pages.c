@@ -1,7 +1,8 @@
 /*
- * The content of a held file: its pages in the reserve lie over those of the real file.
+ * Reads and writes files that are partly in the reserve.  A page in the reserve overrides the same
+ * page of the real file.
  *
- * A page moves to the reserve with the content that it has, and is synced before a table names it.
+ * A page is copied to the reserve with its current content, and synced before the table lists it.
  */
 #include "config.h"
 
@@ -24,7 +25,8 @@ place_of(const struct held_file *f, uint64_t at)
 	return ((uint64_t)slot_at(f, at) * DISK_PAGE + at % DISK_PAGE);
 }
 
-/* Of n bytes at `at`, the first ones that are adjacent in the reserve, or that all lack a page there. */
+/* How many of the n bytes at `at` one read or write can cover: they are either contiguous in the
+ * reserve, or all outside it. */
 static size_t
 run_bytes(const struct held_file *f, uint64_t at, size_t n)
 {
@@ -134,7 +136,8 @@ next_free_slot(const struct reserve *r, uint32_t after)
 	return (slot);
 }
 
-/* The missing pages go to the first free slots, in their order. */
+/* Copies the range's pages that are not yet in the reserve to its first free slots, in order.  The
+ * caller then assigns the same slots. */
 static int
 copy_pages(struct reserve *r, struct held_file *f, uint64_t from, uint64_t end)
 {
@@ -167,7 +170,8 @@ held_take_pages(struct reserve *r, struct held_file *f, uint64_t from, uint64_t 
 	if (missing == 0)
 		return (0);
 	reserve_publish(r);
-	if ((uint64_t)missing * DISK_PAGE > r->free_bytes && table_commit(r) != 0) /* that frees the released ones */
+	/* A commit frees the slots of released pages. */
+	if ((uint64_t)missing * DISK_PAGE > r->free_bytes && table_commit(r) != 0)
 		return (-1);
 	if ((uint64_t)missing * DISK_PAGE > r->free_bytes)
 		return (fail_with(ENOSPC));
@@ -201,8 +205,9 @@ write_held_pages(struct reserve *r, struct held_file *f, const uint8_t *from, si
 }
 
 /*
- * Returns the bytes that the real file has taken.  An outdated one gets them too, without counting, so that it keeps nothing that an
- * erasure overwrites.  0 leaves the reason in errno.
+ * Returns the bytes written to the real file; 0, with the reason in errno, if they must go to the
+ * reserve.  An outdated real file (HELD_WHOLE) yields 0 but is written too, so that erased data
+ * does not survive in it.
  */
 static ssize_t
 write_real(struct reserve *r, struct held_file *f, const struct iovec *iov, int n, uint64_t at)

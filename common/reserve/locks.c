@@ -1,12 +1,11 @@
-/*
- * Who may work on the reserve, and who may read meanwhile (reserve_priv.h).
- */
+/* The locks by which one thread changes the reserve while others read it; see reserve_priv.h. */
 #include "config.h"
 
 #include "common/disk/bounded_read.h"
 #include "common/reserve/reserve_priv.h"
 
-/* In the order of arrival, so that a checkpoint of many files does not keep the journal waiting. */
+/* Waits for the exclusive right to change the reserve.  Threads get it in order of arrival, so that
+ * one that writes many files does not starve the journal's thread. */
 void
 work_begin(struct reserve *r)
 {

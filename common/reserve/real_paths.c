@@ -1,6 +1,5 @@
-/*
- * Files of the disk below, found by their paths.  The handle of a folder that only the reserve has would lead nowhere.
- */
+/* Reaches files on the underlying disk by path.  The caller's folder handles cannot be used for
+ * that, since a folder may exist only in the reserve. */
 #include "config.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
-/*
- * The reserve as a disk.  Each call goes to the disk below, unless its file is held or that disk has no space.
- */
+/* The reserve's struct disk_ops.  Each call passes through to the underlying disk, unless the
+ * reserve holds part of the file or that disk is full. */
 #include "config.h"
 
 #include <stdlib.h>
@@ -20,7 +19,8 @@ concerns_reserve(struct reserve *r, int dir, const struct reserve_path *path)
 
 /* ---- names ---- */
 
-/* 0: *handle is the result.  1: the reserve has to look at it. */
+/* Tries to open on the underlying disk.  Returns 0 with the result in *handle, or 1 if the file
+ * must be opened through the reserve. */
 static int
 open_below(struct reserve *r, int dir, const char *name, const struct reserve_path *path, enum disk_open how, int *handle)
 {
@@ -79,7 +79,8 @@ op_mkdir(struct disk *disk, int dir, const char *name)
 	return (work_end(r, names_mkdir(r, &path)));
 }
 
-/* Once its handles have lost the name, no write of another thread can make it a held file. */
+/* The fast path first detaches the file's handles from the path, so that a write in another thread
+ * cannot move the file into the reserve while it is being removed. */
 static int
 op_unlink(struct disk *disk, int dir, const char *name, bool is_dir)
 {
@@ -121,7 +122,8 @@ op_rename(struct disk *disk, int from_dir, const char *from, int to_dir, const c
 
 /* ---- folders ---- */
 
-/* 0, or the result of the call on the real folder; one that only the reserve has is empty. */
+/* Runs `call` on the real folder and returns its result; 0 if the folder exists only in the
+ * reserve. */
 static int
 with_real_folder(struct reserve *r, const struct reserve_path *path, int (*call)(struct reserve *, int, void *), void *arg)
 {
@@ -139,7 +141,9 @@ struct listed {
 	enum held_kind kind;
 };
 
-struct listing { /* The callback may use the disk, so it runs without a lock. */
+/* A folder listing in progress.  The reserve's names are copied first, because the callback may use
+ * the disk and so must run without a lock. */
+struct listing {
 	struct listed *held;
 	size_t count, room;
 	disk_list_fn *fn;
@@ -242,7 +246,11 @@ op_pread_direct(struct disk *disk, int handle, void *to, size_t n, uint64_t at)
 	return (read_with(reserve_of(disk), ops->pread_direct != NULL ? ops->pread_direct : ops->pread, handle, to, n, at));
 }
 
-/* Another thread may have moved a page of this write to the reserve meanwhile, with its earlier content.  Then it is repeated. */
+/*
+ * Writes to the underlying disk, or to the reserve if that is full.  If the file entered the
+ * reserve during the write, another thread may have copied a page's old content there, so the write
+ * is repeated.
+ */
 static ssize_t
 write_with(struct reserve *r, write_fn *write_below, int handle, const struct iovec *iov, int n, uint64_t at)
 {
@@ -314,7 +322,8 @@ sync_held(struct reserve *r, struct held_file *f)
 	return (f->has_name && with_real_folder(r, &f->path, sync_real, NULL) != 0 ? -1 : table_commit(r));
 }
 
-/* A real folder may have names that only the table knows. */
+/* Syncing any handle also commits pending changes of the reserve's table, since a real folder may
+ * have entries that exist only there. */
 static int
 op_sync(struct disk *disk, int handle)
 {
@@ -329,7 +338,7 @@ op_sync(struct disk *disk, int handle)
 	return (work_end(r, f == NULL ? table_commit(r) : sync_held(r, f)));
 }
 
-/* ---- what a held file does without ---- */
+/* ---- operations that a file with pages in the reserve does not support ---- */
 
 static int
 op_allocate(struct disk *disk, int handle, uint64_t bytes)

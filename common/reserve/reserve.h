@@ -12,14 +12,16 @@
  * that is removed or replaced is overwritten with one that has pages in the reserve, and takes its name.  So replacing a file by a
  * smaller one leaves the reserve as it was, and only the difference goes back to the file system.
  *
- * disk.h's rules on durability hold in both states.  The first sync after writes that needed new pages takes two more.  disk_allocate() never
- * takes from the reserve.  disk_space() does not count it, and is 0 while it is in use.  A folder cannot be renamed while the
- * reserve holds a part of it.
- * natsd-js/store/FORMAT, section 12, has the bytes.
+ * disk.h's rules on durability hold in both states.  The first sync after writes that needed new
+ * pages costs two extra syncs.  disk_allocate() never takes from the reserve.  disk_space() does
+ * not count the reserve, and reports 0 while the reserve is in use.  A folder cannot be renamed
+ * while the reserve holds a part of it.
+ * natsd-js/store/FORMAT, section 12, gives the layout.
  *
  * A copy-on-write file system needs space even to overwrite a file.  There the unused end of the reserve is given back.
  *
- * Any thread.  Reads never wait for a sync.  While it is in use, changes of names and of files that it has held take turns.
+ * Any thread.  Reads never wait for a sync.  While the reserve is in use, changes of names and
+ * writes to the files that it has held run one at a time.
  */
 #ifndef NATSD_COMMON_RESERVE_RESERVE_H
 #define NATSD_COMMON_RESERVE_RESERVE_H
@@ -32,28 +34,34 @@
 
 struct reserve_options {
 	bool read_only;
-	bool keeps_unsynced; /* A write that has returned outlives a killed process, for two syncs each.  Otherwise new pages may not. */
+	/* A completed write survives a killed process even without a sync.  That costs two syncs
+	 * for each write that changes the reserve's table. */
+	bool keeps_unsynced;
 	/*
-	 * A program that does not know the reserve would read incomplete files.  So while it is in use, the file `guard` of the same
-	 * folder holds `refusal`, which must make that program refuse the folder; without one, a folder takes its place.  Its own content is
-	 * then in the reserve.  The file must exist, and both contents must fit into a sector.  Both members are borrowed until disk_free().
+	 * A program that does not know the reserve would read incomplete files.  So while the
+	 * reserve is in use, the file named `guard` in the top folder is overwritten with
+	 * `refusal`, which must make such a program refuse the store.  If `refusal` is empty, a
+	 * folder replaces the file.  The file's true content is kept in the reserve meanwhile.  The
+	 * file must exist, and both contents must fit into a sector.  Both members are borrowed
+	 * until disk_free().
 	 */
 	const char *guard;
 	struct str refusal;
 };
 
 struct reserve_status {
-	uint64_t bytes; /* of its file; 0: there is none */
-	uint64_t free;	/* that writes can still take */
-	uint64_t used;	/* 0: it is not in use */
+	uint64_t bytes; /* size of the reserve file; 0: there is none */
+	uint64_t free;	/* bytes that writes can still take */
+	uint64_t used;	/* bytes taken; 0: the reserve is not in use */
 };
 
 /*
- * reserve_new - `below` stays the caller's, and must outlive it.  NULL: no memory.
- * reserve_open - from now on the reserve serves what is opened beneath that folder, whose handle must stay open.  Once, and before
- *	other threads use the disk.  -1: the reserve is in use, but cannot be read; the folder is then incomplete.
- * reserve_status - never waits.
- * reserve_size_for - the size of a file that has so many free bytes while it is unused.
+ * reserve_new - wraps `below`, which the caller frees after the result.  NULL: no memory.
+ * reserve_open - makes the reserve cover all that is opened beneath the folder `top`, which must
+ * stay open.  Call it once, before other threads use the disk.  -1: the reserve is in use but
+ * unreadable, so the folder's files are incomplete.
+ * reserve_status - never blocks.
+ * reserve_size_for - the file size at which an unused reserve offers `free_bytes`.
  */
 struct disk *reserve_new(struct disk *below);
 int reserve_open(struct disk *, int top, const struct reserve_options *, struct err *);
@@ -61,9 +69,9 @@ struct reserve_status reserve_status(struct disk *);
 uint64_t reserve_size_for(uint64_t free_bytes);
 
 /*
- * reserve_resize - makes, enlarges or cuts its file.  A reserve in use stays as it is.  Where space cannot be
- *	allocated without writing it, one call adds at most RESERVE_PIECE_BYTES.
- * reserve_drain - moves all pages to their files, so that it is unused again.  -1: some are left.
+ * reserve_resize - creates, enlarges or shortens the reserve file, unless it is in use.  Where
+ * space cannot be allocated without writing it, one call adds at most RESERVE_PIECE_BYTES.
+ * reserve_drain - moves all pages to their files, leaving the reserve unused.  -1: some are left.
  */
 #define RESERVE_PIECE_BYTES (1u << 20)
 int reserve_resize(struct disk *, uint64_t bytes, struct err *);

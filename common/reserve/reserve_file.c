@@ -14,7 +14,7 @@
 
 #define FILL_WORDS 8192u
 #define BAR_FOLDER "reserve.bar"
-#define BYTES_MAX (UINT64_C(1) << 32) /* of a longer file, only so many are used */
+#define BYTES_MAX (UINT64_C(1) << 32) /* at most this much of the reserve file is used */
 
 bool
 is_guard_path(const struct reserve *r, const struct reserve_path *path)
@@ -37,7 +37,8 @@ guard_path(const struct reserve *r)
 	return (path);
 }
 
-/* The first page of a reserve in use has the guard file. */
+/* The bytes left for data in a reserve of this size, after the two copies of the table and one page
+ * for the content of the file options.guard. */
 static uint64_t
 usable_bytes(uint64_t bytes)
 {
@@ -79,7 +80,7 @@ reserve_status(struct disk *disk)
 	return ((struct reserve_status){ .bytes = r->bytes, .free = r->free_bytes, .used = r->used_bytes });
 }
 
-/* ---- its size ---- */
+/* ---- resizing the reserve file ---- */
 
 /* Pseudo-random bytes: zeros take no space on a file system that compresses or deduplicates. */
 static int
@@ -121,7 +122,8 @@ grow(struct reserve *r, int handle, uint64_t from, uint64_t to)
 	return (fill(r->below, handle, from, to) == 0 ? to : from);
 }
 
-/* What lies beyond the bytes that it has really got may be only a hole. */
+/* Truncates the file to the size that was really reached, since a failed growth may leave a hole
+ * that reserves no space. */
 static int
 resize_open_file(struct reserve *r, int handle, uint64_t bytes)
 {
@@ -155,7 +157,7 @@ resize(struct reserve *r, uint64_t bytes)
 	return (result);
 }
 
-/* An unused reserve has nothing for readers to see, so they do not wait. */
+/* The readers' lock is released while resizing: an unused reserve holds nothing that they read. */
 int
 reserve_resize(struct disk *disk, uint64_t bytes, struct err *err)
 {
@@ -188,7 +190,7 @@ reserve_give_back(struct reserve *r)
 	errno = error;
 }
 
-/* ---- in use ---- */
+/* ---- beginning and ending the use of the reserve ---- */
 
 static void
 close_file(struct reserve *r)
@@ -219,7 +221,8 @@ open_file(struct reserve *r, const char *name)
 	return (r->handle < 0 ? -1 : 0);
 }
 
-/* The file has its table before it gets the name that says so. */
+/* Writes an empty table before the rename, so that a file named RESERVE_FILE_IN_USE always has a
+ * valid one. */
 static int
 take_into_use(struct reserve *r)
 {
@@ -349,7 +352,7 @@ measure_unused(struct reserve *r)
 	disk_close(r->below, handle);
 }
 
-/* A process that was killed may have left the newer copy of the table in the page cache only. */
+/* Loads the table and syncs it: a killed process may have left it in the page cache only. */
 static int
 load(struct reserve *r)
 {

@@ -1,9 +1,11 @@
 /*
- * What the files of the reserve share.
+ * Shared by the reserve's source files.
  *
- * One thread at a time is *at work*: it alone changes the reserve.  It holds `view`, except while it waits for a sync, so that other
- * threads can read held files meanwhile.  `names` is held only briefly, and is taken second.  It guards the handles, and the members of
- * a held file that say so; those change only under both locks, except `users` and `real` when a handle is closed.
+ * Only the thread between work_begin() and work_end() changes the reserve.  It holds the mutex
+ * `view`, except while it waits for a sync, so that other threads can read meanwhile.  The mutex
+ * `names` is held only briefly, and is taken second.  It guards the handles and the first members
+ * of struct held_file.  Those members change only under both locks, except `users` and `real` when
+ * a handle is closed.
  */
 #ifndef NATSD_COMMON_RESERVE_RESERVE_PRIV_H
 #define NATSD_COMMON_RESERVE_RESERVE_PRIV_H
@@ -18,15 +20,16 @@
 
 #define RESERVE_PATH_BYTES (4 * (DISK_NAME_MAX + 1))
 
-struct reserve_path { /* beneath the top folder, which is "" */
+struct reserve_path { /* relative to the top folder, whose own path is "" */
 	char text[RESERVE_PATH_BYTES];
 };
 
-/* The "real" file is the one of the same path on the disk below.  FORMAT has these numbers. */
+/* What the reserve holds of a file.  The "real" file is the one with the same path on the
+ * underlying disk.  These values are stored on disk (natsd-js/store/FORMAT). */
 enum held_kind {
-	HELD_NOTHING, /* It is not in the table, and its open handles use the real file. */
-	HELD_PAGES,   /* The real file has the other pages. */
-	HELD_WHOLE,   /* A real file is outdated, and the other pages are zeros. */
+	HELD_NOTHING, /* The file is not in the reserve's table; its handles use the real file. */
+	HELD_PAGES,   /* Some pages are in the reserve, and the rest in the real file. */
+	HELD_WHOLE,   /* Any real file is outdated; pages not in the reserve read as zeros. */
 	HELD_FOLDER,
 	HELD_REMOVED, /* The real file is outdated, and is still to be removed. */
 };
@@ -36,26 +39,28 @@ struct held_file {
 	TAILQ_ENTRY(held_file) link;
 	struct reserve_path path;
 	bool has_name;	/* false: it was removed or replaced, and stays only for its open handles */
-	unsigned users; /* handles, and calls at work */
-	int real;	/* open while it has users; -1: not yet, or there is none */
+	unsigned users; /* references: open handles and running calls */
+	int real; /* handle of the real file while users > 0; -1: not opened, or none exists */
 
 	enum held_kind kind;
-	bool is_folder;	 /* also after the real folder was made */
-	uint64_t size;	 /* with HELD_PAGES, the real file may be longer */
+	bool is_folder;	 /* unlike HELD_FOLDER, stays set once the real folder exists */
+	uint64_t size;	 /* in bytes; with HELD_PAGES, the real file may be longer */
 	uint32_t *slots; /* by page of the file: the page of the reserve that has it; 0: none */
 	uint32_t slots_room, pages;
 	bool is_unsynced;
-	int sync_error; /* for its next sync: that of another file has failed, and may have lost its pages too */
+	/* An errno for this file's next sync: a sync of the reserve has failed, perhaps for another
+	 * file, and may have lost this file's pages. */
+	int sync_error;
 };
 
 struct reserve_handle {
 	int number;
 	struct reserve_path path;
 	bool has_name;
-	struct held_file *file; /* NULL: `number` is the real file */
+	struct held_file *file; /* NULL: `number` is a plain handle of the underlying disk */
 };
 
-enum slot_state { SLOT_FREE, SLOT_FRESH /* no durable table has it yet */, SLOT_TAKEN,
+enum slot_state { SLOT_FREE, SLOT_FRESH /* in use, but in no durable table yet */, SLOT_TAKEN,
 	SLOT_RELEASED /* free once a table without it is durable */ };
 
 struct reserve {
@@ -65,23 +70,27 @@ struct reserve {
 	struct reserve_options options;
 	pthread_mutex_t view, names;
 	pthread_cond_t turn;
-	uint64_t tickets, serving; /* of the threads that want to work */
+	uint64_t tickets, serving; /* ticket lock of work_begin(): next and current ticket */
 
-	struct id_table handles; /* by their number plus 1 */
+	struct id_table handles; /* open handles, keyed by their number plus 1 */
 	TAILQ_HEAD(, held_file) files;
 	_Atomic unsigned file_count;
-	_Atomic uint64_t renewals; /* times that a path has got another real file, or lost it */
+	/* Counts replacements and removals of real files, so that an open that raced with one is
+	 * repeated. */
+	_Atomic uint64_t renewals;
 	_Atomic uint64_t bytes, free_bytes, used_bytes;
 
-	int handle;	       /* of its file while it is in use; -1 */
-	uint8_t *states;       /* enum slot_state, by page of that file */
+	int handle;	       /* the open reserve file while it is in use, else -1 */
+	uint8_t *states;       /* an enum slot_state for each page of the reserve file */
 	uint32_t page_count;
-	uint32_t table_bytes;  /* that each of the two copies may take */
-	uint64_t serial;       /* of the last table */
-	unsigned durable_copy; /* has the last table that is known to be durable */
+	uint32_t table_bytes;  /* room for each of the two copies of the table */
+	uint64_t serial;       /* serial number of the last table written */
+	unsigned durable_copy; /* which copy, 0 or 1, has the last table known to be durable */
 	bool is_table_outdated;
-	_Atomic bool owes_commit; /* the next sync makes it */
-	bool is_guarded;       /* The real guard file is known to bar other programs. */
+	_Atomic bool owes_commit; /* the next sync of any file must commit the table */
+	/* The file options.guard has been replaced on disk, so programs that do not know the
+	 * reserve refuse the store. */
+	bool is_guarded;
 };
 
 static inline struct reserve *
@@ -109,13 +118,16 @@ held_is_listed(const struct held_file *f)
 	return (f != NULL && f->has_name && f->kind != HELD_NOTHING);
 }
 
-/* Unless stated otherwise, the caller is at work, and a failure is -1 or NULL with errno.  What only reads needs no more than `view`. */
+/* Unless stated otherwise, the functions below are called between work_begin() and work_end(), and
+ * fail with -1 or NULL and errno.  Those that only read need only view_begin(). */
 
 /* locks.c */
 /*
- * work_end, view_end - return `result`, and preserve errno.
- * view_begin - waits no longer than a bounded read.
- * sync_below - disk_sync on the disk below.  Readers must find the held files as they should see them.
+ * work_begin - waits for the exclusive right to change the reserve.
+ * view_begin - locks for reading; may time out, like bounded_lock().
+ * work_end, view_end - unlock, preserve errno and return `result`.
+ * sync_below - syncs on the underlying disk.  Readers run meanwhile, so the held files must be in a
+ * consistent state.
  */
 void work_begin(struct reserve *);
 int work_end(struct reserve *, int result);
@@ -123,14 +135,16 @@ int view_begin(struct reserve *);
 int view_end(struct reserve *, int result);
 int sync_below(struct reserve *, int handle);
 
-/* held_files.c: which files and handles there are.  These functions take `names` by themselves. */
+/* held_files.c: tracks files and open handles.  These functions lock `names` themselves. */
 /*
- * handle_path - the path of `name` in an open folder.  false: the reserve does not serve that folder.  Without a lock.
- * handle_add - notes an open handle, and its held file if the path has one.  1: `renewals`, unless it is NULL, is outdated, so the
- *	caller has to open the file again.  Without a lock.
- * handle_file - its held file, or NULL.  Without a lock; the file stays until the handle is closed.
- * handle_forget - before it is closed.  Without a lock.
- * handles_move - a real file or folder was renamed, or with NULL is about to be removed.  true: some were open.  Without a lock.
+ * The caller needs no lock for these.
+ * handle_path - the path of `name` in an open folder.  false: the reserve does not cover it.
+ * handle_add - registers an open handle.  Returns 1 if *renewals, where given, differs from the
+ * reserve's counter; the caller must then open the file again.
+ * handle_file - the handle's held file, valid until the handle is closed, or NULL.
+ * handle_forget - unregisters a handle that is about to be closed.
+ * handles_move - updates the handles' paths after a rename, or with `to` NULL before a removal.
+ * Returns whether any handle was affected.
  */
 bool handle_path(struct reserve *, int dir, const char *name, struct reserve_path *);
 int handle_add(struct reserve *, int number, const struct reserve_path *, const uint64_t *renewals);
@@ -139,14 +153,14 @@ void handle_forget(struct reserve *, int number);
 bool handles_move(struct reserve *, const struct reserve_path *from, const struct reserve_path *to);
 
 /*
- * held_exists - the path has a held file.  Without a lock.
- * held_find - that file, or NULL.
- * held_use - the same, or a new one that holds nothing, which the path's handles then use.  held_use_handle - by a handle.
- * held_enter, held_leave - the caller uses it, as after held_use, or no longer.  NULL is fine for the latter.
- * held_unname - the path no longer has it.
- * held_rename - it has another path, which no other has.
- * held_replace_real - the path has got another real file.  Takes the handle.
- * held_sweep - frees those that nobody can reach, and releases their pages.
+ * held_exists - whether the path has a struct held_file.  The caller needs no lock.
+ * held_find - the path's held file, or NULL.
+ * held_use, held_use_handle - find or create the held file, and take a reference.
+ * held_enter, held_leave - take and release a reference.  held_leave accepts NULL.
+ * held_unname - detaches the file from its path.
+ * held_rename - gives the file a new path, which no other held file may have.
+ * held_replace_real - makes `handle` the file's real file, and takes ownership of it.
+ * held_sweep - frees the files that are neither referenced nor in the table, and their pages.
  */
 bool held_exists(struct reserve *, const struct reserve_path *);
 struct held_file *held_find(struct reserve *, const struct reserve_path *);
@@ -159,15 +173,17 @@ void held_rename(struct reserve *, struct held_file *, const struct reserve_path
 void held_replace_real(struct reserve *, struct held_file *, int handle);
 void held_sweep(struct reserve *);
 
-/* real_paths.c: the disk below, by path. */
+/* real_paths.c: access to the underlying disk by path. */
 /*
- * reserve_path_beneath - the rest of a path that lies in that folder or deeper; NULL.
- * reserve_path_join - false: it is too long.
- * reserve_path_move - what the path becomes by that rename.  false: it is not concerned, or too long.
- * real_parent - opens the folder of the path, and gives its last name.  `make`: also the folders on the way.  real_parent_close ends it.
- * real_open - a file or folder.
- * real_sync_parent - syncs the folder of the path.
- * held_real - the real file of one that the caller uses.  -1 with ENOENT: there is none, or it bars other programs.
+ * reserve_path_beneath - the path relative to `folder`, or NULL if it is not inside.
+ * reserve_path_join - false: the result is too long.
+ * reserve_path_move - the path after `from` is renamed to `to`.  false: unaffected, or too long.
+ * real_parent - opens the path's folder, and sets *name to the last component.  `make`: creates
+ * missing folders.  Close the result with real_parent_close().
+ * real_open - opens a file or folder.
+ * real_sync_parent - syncs the path's folder.
+ * held_real - the real file's handle; the caller must hold a reference.  -1 with ENOENT: there is
+ * no real file, or it is options.guard and has been replaced.
  */
 const char *reserve_path_beneath(const struct reserve_path *, const struct reserve_path *folder);
 bool reserve_path_join(struct reserve_path *to, const struct reserve_path *folder, const char *name);
@@ -180,14 +196,16 @@ int held_real(struct reserve *, struct held_file *);
 
 /* table.c */
 /*
- * table_bytes_for - the room for one copy in a reserve of that size.
- * table_begin - an empty one, in a file that is about to be in use.
- * table_load - the held files and their slots.  -1 with EILSEQ: neither copy verifies.
- * table_room - how many more pages it can list.  Unless that is 0, it can also list one more file.
- * table_commit - makes all pages and the table durable, and frees the released pages.  It fails while the disk does, and may be repeated.
- * table_commit_soon - with the next sync of any file or folder; at once with options.keeps_unsynced.
- * table_drop - these files hold nothing any more, durably.  After a failure they are as before.
- * pages_sync - makes the pages durable.
+ * The table records which pages of the reserve belong to which file.
+ * table_bytes_for - the room for one copy of the table in a reserve of that size.
+ * table_begin - writes an empty table into a reserve that is about to be used.
+ * table_load - reads the held files and their pages.  -1 with EILSEQ: the table is damaged.
+ * table_room - how many more pages the table can list.  Unless 0, one more file fits too.
+ * table_commit - makes a changed table and its pages durable, and frees the released pages.  May be
+ * repeated after a failure.
+ * table_commit_soon - commits with the next sync of any file; at once with keeps_unsynced.
+ * table_drop - durably removes the files from the table.  After a failure they are unchanged.
+ * pages_sync - syncs the reserve file.
  */
 uint32_t table_bytes_for(uint64_t reserve_bytes);
 int table_begin(struct reserve *);
@@ -199,12 +217,12 @@ int table_commit_soon(struct reserve *);
 int table_drop(struct reserve *, struct held_file *const *, unsigned count);
 int pages_sync(struct reserve *);
 
-/* held_pages.c: the content of a file that the caller uses. */
+/* held_pages.c: the content of a held file, to which the caller must hold a reference. */
 /*
- * held_take_pages - the pages of that range move to the reserve, with their content.  The caller commits.
- * held_set_slot - -1: no memory.
- * held_release_pages - from that one on.
- * The others are those of struct disk_ops.
+ * held_take_pages - copies the range's pages into the reserve.  The caller commits the table.
+ * held_set_slot - records that the file's `page` is in the reserve's page `slot`.  -1: no memory.
+ * held_release_pages - releases the file's pages from page number `from` on.
+ * The others work like their counterparts in struct disk_ops.
  */
 int held_take_pages(struct reserve *, struct held_file *, uint64_t at, uint64_t bytes);
 int held_set_slot(struct reserve *, struct held_file *, uint32_t page, uint32_t slot);
@@ -215,7 +233,7 @@ ssize_t held_write(struct reserve *, struct held_file *, const struct iovec *, i
 int held_truncate(struct reserve *, struct held_file *, uint64_t bytes);
 int held_sync(struct reserve *, struct held_file *);
 
-/* held_names.c: those of struct disk_ops, for paths that the reserve has to look at. */
+/* held_names.c: operations of struct disk_ops, for paths that involve the reserve. */
 int names_open(struct reserve *, const struct reserve_path *, enum disk_open);
 int names_mkdir(struct reserve *, const struct reserve_path *);
 int names_unlink(struct reserve *, const struct reserve_path *, bool is_dir);
@@ -223,9 +241,11 @@ int names_rename(struct reserve *, const struct reserve_path *from, const struct
 
 /* drain.c */
 /*
- * drain_one - the real file gets all that the reserve holds of it.
- * drain_target - the file that would gain most by moving into a real one of that size; NULL: none fits.
- * drain_removed - removes the real file of a HELD_REMOVED, or with `may_reuse` gives it to such a target.
+ * drain_one - moves the file's pages from the reserve to the real file.
+ * drain_target - of the files no larger than `bytes`, the one with most pages in the reserve; NULL
+ * if there is none.
+ * drain_removed - removes the real file of a HELD_REMOVED.  With `may_reuse`, its disk space goes
+ * to the drain_target() instead.
  */
 int drain_one(struct reserve *, struct held_file *);
 struct held_file *drain_target(struct reserve *, uint64_t bytes);
@@ -233,10 +253,12 @@ int drain_removed(struct reserve *, struct held_file *, bool may_reuse);
 
 /* reserve_file.c */
 /*
- * reserve_begin_use - before a file gets into the table.  -1 with ENOSPC: there is no reserve, or its table is full.
- * reserve_end_use - if the table has nothing but the guard file.  -1 with EBUSY: it has more.
- * reserve_give_back - after a write to its file has failed: cuts off its unused end if that lacked space.  Preserves errno.
- * reserve_publish - updates the status.
+ * reserve_begin_use - call before adding a file to the table.  -1 with ENOSPC: there is no reserve,
+ * or its table is full.
+ * reserve_end_use - makes the reserve unused.  -1 with EBUSY: it holds more than options.guard.
+ * reserve_give_back - call after a failed write to the reserve file.  If space was lacking, it
+ * returns the file's unused end to the file system.  Preserves errno.
+ * reserve_publish - updates the numbers that reserve_status() returns.
  */
 int reserve_begin_use(struct reserve *);
 int reserve_end_use(struct reserve *);

@@ -1,8 +1,9 @@
 /*
- * The table at the start of the reserve says which pages belong to which file (natsd-js/store/FORMAT, section 12).
+ * The table at the start of the reserve says which pages belong to which file
+ * (natsd-js/store/FORMAT, section 12).
  *
- * It stands twice.  A commit writes the copy that may be outdated, syncs it, and then repeats it in the other one, so a power cut
- * leaves a whole table and damage to one copy costs nothing.
+ * There are two copies.  A commit writes the copy that may be outdated, syncs it, and then writes
+ * the other, so a power cut leaves a whole table and damage to one copy loses nothing.
  */
 #include "config.h"
 
@@ -17,9 +18,9 @@
 #define TABLE_VERSION 1u
 #define HEAD_BYTES 32u
 #define CHECK_BYTES 8u
-#define FILE_BYTES 15u /* beside the path */
+#define FILE_BYTES 15u /* size of a file's entry without its path and pages */
 #define PAGE_BYTES 8u
-#define TABLE_PART 128u /* of the reserve, at least */
+#define TABLE_PART 128u /* each copy of the table gets at least 1/128 of the reserve */
 #define TABLE_BYTES_MAX (64u << 20)
 #define FILE_PAGES_MAX (1u << 20) /* no file of a store exceeds 4 GiB */
 
@@ -45,7 +46,7 @@ encoded_bytes(const struct reserve *r)
 	return (bytes);
 }
 
-/* It keeps room for two more files, which a rename adds. */
+/* Keeps back room for two more file entries, which a rename may add. */
 uint32_t
 table_room(const struct reserve *r)
 {
@@ -87,7 +88,8 @@ encode(struct reserve *r, uint8_t *to, size_t n)
 	wr_u64(&out, XXH3_64bits(to, wr_len(&out)));
 }
 
-/* A failed sync may leave them clean in the page cache.  They have bytes that were durable in their real files. */
+/* A failed sync may mark pages clean without having written them.  Newly copied pages are made
+ * dirty again, since they will override bytes that were durable in the real files. */
 static void
 write_fresh_pages_again(struct reserve *r)
 {
@@ -217,7 +219,8 @@ table_drop(struct reserve *r, struct held_file *const *files, unsigned count)
 	return (result != 0 ? -1 : table_commit(r));
 }
 
-/* A table of an earlier use may stand anywhere in these pages. */
+/* Zeroes the room of both copies first: a table from an earlier use of the reserve may be anywhere
+ * in it. */
 int
 table_begin(struct reserve *r)
 {
@@ -233,7 +236,7 @@ table_begin(struct reserve *r)
 /* ---- reading ---- */
 
 struct copy {
-	uint8_t *data; /* NULL: it does not verify */
+	uint8_t *data; /* NULL: this copy of the table is missing or damaged */
 	uint64_t bytes, serial;
 	uint32_t table_bytes;
 };
@@ -280,7 +283,8 @@ read_copy(struct reserve *r, uint64_t at, struct copy *c)
 	return (got < 0 ? -1 : 0);
 }
 
-/* Without the first copy, the place of the second is not known. */
+/* The first copy gives the offset of the second.  If it is damaged, every possible offset
+ * is tried. */
 static int
 read_copies(struct reserve *r, struct copy copies[2])
 {
