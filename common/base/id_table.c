@@ -7,23 +7,26 @@
 #include "common/base/steps.h"
 
 #define SLOTS_FIRST 4u
-#define SLOTS_SPLIT 4096u    /* a part of this size is split rather than enlarged */
-#define ITEMS_PER_ENTRY 256u /* the directory doubles only while it has so many for each entry */
-#define PREFETCH 16u	     /* slots ahead: items lie all over the heap */
-#define SWEEP_SLOTS 256u     /* whose items are collected at once */
+/* A sub-table (part) with this many slots is split in two, not enlarged. */
+#define SLOTS_SPLIT 4096u
+/* The directory of sub-tables doubles only if the table has this many items per directory entry. */
+#define ITEMS_PER_ENTRY 256u
+#define PREFETCH 16u	     /* slots to prefetch ahead, since items lie all over the heap */
+#define SWEEP_SLOTS 256u     /* items that id_table_sweep() collects before visiting them */
 #define CACHE_LINE 64u
 
-/* Linear probing; at most three quarters of the slots are used. */
+/* One sub-table of the hash table.  Linear probing; at most three quarters of the slots
+ * are used. */
 struct id_table_part {
 	uint32_t mask, used;
-	unsigned depth; /* the number of high bits that its mixed ids have in common */
+	unsigned depth; /* how many high bits the hashes of all ids in this part share */
 	struct slot {
 		uint64_t id;
 		void *item; /* NULL: the slot is free */
 	} slots[];
 };
 
-/* The high bits choose the part, and the low bits the slot. */
+/* Hashes an id.  The high bits choose the sub-table (part), and the low bits the slot. */
 static uint32_t
 mixed(uint64_t id)
 {
@@ -161,7 +164,8 @@ id_table_sweep(const struct id_table *t, uint64_t from, size_t most, void (*fn)(
 	width -= from % width;
 	for (uint32_t i = 0; p->used > 0 && i <= p->mask; i++) {
 		items[n] = p->slots[i].item;
-		n += (size_t)(items[n] != NULL) & (size_t)(mixed(p->slots[i].id) - from < width); /* a branch would be a toss-up */
+		/* Counts without a branch, which the processor could not predict. */
+		n += (size_t)(items[n] != NULL) & (size_t)(mixed(p->slots[i].id) - from < width);
 		if (n == SWEEP_SLOTS || i == p->mask) {
 			visit_prefetched(items, n, fn, arg);
 			n = 0;
@@ -214,7 +218,8 @@ double_directory(struct id_table *t)
 	return (0);
 }
 
-/* Replaces the part of this id by two, or by a larger one.  Ids that crowd one part cannot inflate the directory. */
+/* Splits the sub-table of this id in two, or doubles its size.  It is split only if the whole table
+ * has enough items, so that colliding ids cannot inflate the directory. */
 static int
 grow(struct id_table *t, uint64_t id)
 {
@@ -276,7 +281,7 @@ id_table_put(struct id_table *t, uint64_t id, void *item)
 
 /* ---- removing ---- */
 
-/* Moves back the items that a search would not find across the gap. */
+/* Frees a slot, and moves back later items that a search would not find across the gap. */
 static void
 vacate(struct id_table *t, const struct slot *slot)
 {

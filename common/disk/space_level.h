@@ -11,15 +11,16 @@
 #include <stdint.h>
 
 struct space_gauge { /* in bytes */
-	uint64_t free;	       /* of the file system */
-	uint64_t ample;	       /* With less of that, derived data and garbage are cleared away sooner. */
-	uint64_t margin;       /* Messages must leave so much of it. */
-	uint64_t reserve;      /* that the program's own files can still take */
-	uint64_t for_removals; /* Of both together, everything else must leave so much. */
+	uint64_t free;	       /* free space of the file system */
+	/* With less free space than this, derived data and garbage are removed sooner. */
+	uint64_t ample;
+	uint64_t margin;       /* free space below which no new messages are stored */
+	uint64_t reserve;      /* space left in the program's own reserve (common/reserve) */
+	uint64_t for_removals; /* when free + reserve is below this, only removals may write */
 	bool is_clearing;      /* Removed data is about to give its space back. */
 };
 
-enum space_level { /* rising */
+enum space_level { /* from most free space to least */
 	LEVEL_ROOMY,
 	LEVEL_TIGHT,
 	LEVEL_CLEARING, /* full, but not for long */
@@ -32,7 +33,9 @@ enum space_use {
 	USE_MESSAGE,  /* a new message or stream */
 	USE_UPKEEP,   /* work that takes space and can be put off, such as writing message ids to files */
 	USE_REQUEST,  /* a request that adds state, such as a pull, an acknowledgement or a new consumer */
-	USE_PROGRESS, /* the same where no client waits for a reply: a delivery, a new consumer on a replica, or a follower's catch-up */
+	/* Adds state, but no client waits for a reply: a delivery, a new consumer on a replica, or
+	 * a follower's catch-up. */
+	USE_PROGRESS,
 	USE_REMOVAL,  /* a purge, deletion, expiry or change of limits */
 };
 #define SPACE_USES ((unsigned)USE_REMOVAL + 1)

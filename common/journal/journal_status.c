@@ -1,6 +1,4 @@
-/*
- * What any thread may ask of a journal.
- */
+/* The queries and requests to a journal that are safe from any thread. */
 #include "config.h"
 
 #include "common/journal/journal_priv.h"

@@ -16,7 +16,8 @@ struct operator_claims {
 	struct jwt jwt;
 	struct strs signing_keys;
 	struct str system_account, account_server_url, server_version;
-	bool strict; /* neither it nor its accounts sign with their own keys */
+	/* The operator and its accounts must sign with signing keys, not their identity keys. */
+	bool strict;
 };
 
 struct trust {
@@ -26,7 +27,7 @@ struct trust {
 	size_t noperators;
 };
 
-/* trust_init - 0; -1: the reason, and there is nothing to free. */
+/* trust_init - decodes the operators' JWTs.  Returns 0, or -1 with nothing to free. */
 int trust_init(struct trust *, const struct options *, struct err *);
 void trust_free(struct trust *);
 
@@ -34,13 +35,14 @@ void trust_free(struct trust *);
  * of the option `trusted` belong to an operator with empty claims. */
 const struct operator_claims *trust_issuer(const struct trust *, struct str key);
 
-/* trust_check_operator - its JWT is valid now.  0; -1. */
+/* trust_check_operator - returns 0 if the operator's JWT is valid now, else -1. */
 int trust_check_operator(const struct operator_claims *, struct err *);
 
-/* trust_check_algorithm - against allowed_algorithms.  0; -1. */
+/* trust_check_algorithm - returns 0 if allowed_algorithms permits the JWT's algorithm, else -1. */
 int trust_check_algorithm(const struct trust *, const struct jwt *, struct err *);
 
-/* When the operator's JWT must be valid.  What was accepted earlier stays when that expires. */
+/* Whether the operator's JWT must be valid now.  TRUST_EARLIER is for account JWTs that were
+ * accepted before, which stay trusted after the operator's JWT expires. */
 enum trust_time { TRUST_NOW, TRUST_EARLIER };
 
 /*
@@ -57,10 +59,12 @@ int trust_account(const struct trust *, enum trust_time, struct str name, struct
 int trust_deletion(const struct trust *, struct str token, bool fresh, struct jwt *,
     struct strs *accounts, struct arena *, struct err *);
 
-/* trust_issued_at - of a stored token; INT64_MIN when there is none or it is not trusted. */
+/* trust_issued_at - when a stored token was issued.  INT64_MIN: there is none, or it is not
+ * trusted.  INT64_MAX: out of memory. */
 int64_t trust_issued_at(const struct trust *, struct str token, enum jwt_kind);
 
-/* trust_check_newer - may this account JWT follow the stored JWT and deletion?  0; -1. */
+/* trust_check_newer - returns 0 if this account JWT is no older than the stored JWT and newer than
+ * the stored deletion, else -1. */
 int trust_check_newer(const struct trust *, const struct jwt *, struct str stored,
     struct str deletion, struct err *);
 

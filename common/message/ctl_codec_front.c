@@ -69,7 +69,8 @@ get_retiring(struct rd *in, struct ctl_retiring *m)
 	m->keepable_links = rd_u32(in);
 	m->has_stalled_devices = rd_u8(in) != 0;
 	m->reasons = rd_str16(in);
-	return ((uint64_t)m->clients + m->links + m->opening <= INT32_MAX && /* each has a descriptor */
+	/* Each connection has a descriptor, so their total cannot exceed INT32_MAX. */
+	return ((uint64_t)m->clients + m->links + m->opening <= INT32_MAX &&
 	    m->keepable <= m->clients && m->keepable_links <= m->links && m->image_bytes <= INT64_MAX);
 }
 PLAIN(RETIRING, retiring)

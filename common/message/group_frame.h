@@ -104,8 +104,8 @@ enum group_verb {
 	 * data: struct group_status.  At once when anything but `commit`, `last`, `match` or
 	 * PEER_CURRENT has changed; for those at most every 100 ms, and after the last change.
 	 * index, of a leader: when it took over from another server, in ns of the monotonic clock.
-	 * 0: no other has led since the group was founded.  After an orderly restart of natsd-raft
-	 * it is the last such time of any group.
+	 * 0: no other has led since the group was founded.  An orderly restart of natsd-raft keeps
+	 * the time.
 	 */
 	GROUP_STATUS,
 	/*

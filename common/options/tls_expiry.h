@@ -14,7 +14,9 @@ struct tls_expiry {
 	struct str block; /* "tls", "cluster.tls", ... */
 	struct str kind;  /* "certificate" or "ca" */
 	struct str file;
-	int64_t at_s; /* since the epoch; the earliest in a chain, or the last of the authorities that are needed */
+	/* Expiry in seconds since the epoch: of the first certificate of a chain to expire, or for
+	 * a CA file as tls_files_authorities_until() computes it. */
+	int64_t at_s;
 };
 
 /* tls_expiry_next - takes the first line off *rest.  False: there is none. */

@@ -10,7 +10,7 @@
 
 #define ISSUERS_TRIED_MAX 100 /* bounds the work and the depth of the search */
 #define RSA_BITS_MIN 1024
-#define RSA_BITS_MAX 8192 /* of keys that the client sends: larger ones are slow to check */
+#define RSA_BITS_MAX 8192 /* limit for keys that the peer sends: larger ones are slow to check */
 #define DAY_SECONDS 86400
 
 struct search {
@@ -109,7 +109,7 @@ is_valid(struct search *s, X509 *cert, bool anchor)
 
 /* ---- an issuer and the path below it ---- */
 
-/* Byte for byte; X509_NAME_cmp() ignores case and string types. */
+/* Compares the names byte for byte; X509_NAME_cmp() would ignore case and string types. */
 static bool
 names_issuer(const X509 *cert, const X509 *issuer)
 {
@@ -121,7 +121,8 @@ names_issuer(const X509 *cert, const X509 *issuer)
 	    memcmp(a, b, a_len) == 0);
 }
 
-/* A version 1 certificate has no extension to say so, and signs only as an anchor. */
+/* A version 1 certificate has no extension to mark it as a CA, so it may sign only as a trust
+ * anchor. */
 static bool
 is_authority(X509 *cert, bool anchor)
 {

@@ -18,10 +18,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/*
- * What nats-server's library takes and ours would refuse at its usual level: 1024-bit RSA keys of
- * certificates, and the ciphers that the file names on its own responsibility.
- */
+/* OpenSSL's usual security level would refuse what nats-server accepts: certificates with 1024-bit
+ * RSA keys, and weak ciphers that the configuration names explicitly. */
 #define TLS_SECURITY_LEVEL 1
 
 /*
@@ -35,15 +33,16 @@ int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X50
 
 /*
  * tls_chain_verify_server - for a handshake's verify callback: the server's certificate bears `name`,
- * a host name or an address, and its chain is valid.  Results as above.  Every TLS client uses this.
+ * a host name or an address, and its chain is valid.  Results as for tls_chain_verify().  Every
+ * TLS client uses this.
  */
 int tls_chain_verify_server(X509_STORE_CTX *, const STACK_OF(X509) *anchors, const char *name,
     STACK_OF(X509) **path);
 
 /*
- * tls_chain_verify_again - for a connection whose handshake is past: either of the above, without
- * the dates, since no connection ends when its certificate expires.  `server` is the name that a
- * server's leaf must bear; NULL: the leaf is a client's.
+ * tls_chain_verify_again - verifies the chain of an established connection.  Dates are ignored,
+ * since no connection ends when its certificate expires.  `server` is the name that a server's
+ * certificate must bear; NULL: the certificate is a client's.
  */
 int tls_chain_verify_again(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
     const char *server, STACK_OF(X509) **path);

@@ -10,7 +10,8 @@
 #include "common/base/mono.h"
 #include "common/tls/key_channel.h"
 
-/* Below the supervisor's watchdog: the main thread and the monitoring thread call too. */
+/* How long a call waits for the keeper.  Shorter than the supervisor's watchdog timeout, because
+ * the front's main and monitoring threads make such calls too. */
 #ifdef NATSD_SANITIZED
 #define WAIT_MS 15000
 #else
@@ -64,7 +65,8 @@ key_channel_add(int fd)
 	return (0);
 }
 
-/* The clock makes numbers that no earlier front has used on this channel. */
+/* Request numbers come from the clock, so that a late reply to an earlier front on this socket
+ * cannot match. */
 static int
 send_request(int fd, struct key_op *op)
 {
@@ -97,7 +99,7 @@ await_reply(int fd, uint64_t number, struct key_reply *reply)
 		if (poll(&readable, 1, (int)left_ms) != 1)
 			continue;
 		if ((n = recv(fd, reply, sizeof(*reply), 0)) <= 0 && (readable.revents & POLLHUP) != 0)
-			return (0); /* no further keeper follows */
+			return (0); /* the keeper has ended and will not be restarted */
 		if (n < (ssize_t)sizeof(reply->number))
 			continue;
 		overdue = false;
