@@ -21,7 +21,7 @@
 #define WITHHELD "[REDACTED]"
 #define SEED_CHARS 58
 
-/* A reload creates the file to find out. */
+/* Checks that a new log file could be opened, without creating it as a real reload would. */
 static int
 check_log_file(const struct options *old, const struct options *next, struct err *e)
 {
@@ -35,7 +35,8 @@ check_log_file(const struct options *old, const struct options *next, struct err
 	return (err_sys(e, "log file: open %s", next->log_file));
 }
 
-/* A change that needs a restart is no error of the file; the list of changes names it. */
+/* Checks the new options as a reload would.  A change that needs a restart is not an error here,
+ * since the plan lists it among the changes. */
 static int
 check_next(const struct server *s, struct options *next, struct err *e)
 {
@@ -48,7 +49,8 @@ check_next(const struct server *s, struct options *next, struct err *e)
 	return (jetstream_check_restart(&s->options, next, e));
 }
 
-/* The parser puts text of the file in single quotes, and the loader names a wrong value after "got". */
+/* Appends an error line with configuration values redacted.  They appear in single quotes or after
+ * " got ". */
 static void
 add_without_values(struct buf *out, struct str line)
 {
@@ -63,7 +65,8 @@ add_without_values(struct buf *out, struct str line)
 	    (int)(end - rest), rest, got != NULL ? " got " WITHHELD : "");
 }
 
-/* The sentence is the lexer's own, except for a character or two in quotes.  Punctuation there is the mistake, and is shown. */
+/* Appends a syntax error, which quotes at most a few characters of the file.  They are redacted,
+ * unless they are punctuation, which is the mistake itself. */
 static void
 add_syntax_error(struct buf *out, struct str sentence)
 {
@@ -90,7 +93,7 @@ add_parse_error(struct buf *out, const struct conf_failure *at, struct str text)
 		add_without_values(out, at->place.text[0] != '\0' ? str_of(at->reason.text) : text);
 }
 
-/* Many errors repeat a seed that stands in the place of a public key. */
+/* Masks nkey seeds: many errors quote a seed that was given in place of a public key. */
 static void
 overwrite_seeds(struct buf *text)
 {
@@ -101,7 +104,7 @@ overwrite_seeds(struct buf *text)
 	}
 }
 
-/* A misplaced value may be a secret. */
+/* Redacts configuration values in the errors, since a misplaced value may be a secret. */
 static void
 withhold_values(struct report *r)
 {
@@ -117,7 +120,7 @@ withhold_values(struct report *r)
 	buf_free(&errors);
 }
 
-/* A chore. */
+/* Loads and checks the configuration.  Runs off the event loop, since it may wait for the disk. */
 static void
 read_files(void *ctx)
 {
@@ -169,7 +172,10 @@ ask_about_keys(struct plan *p, struct err *e)
 	return (supervise_plan(p->server->supervise, &borrowed, NULL, on_answered, p, e));
 }
 
-/* The programs cannot take options that need a restart, and a reload would then affect nobody. */
+/*
+ * Finds the changes, and asks the running programs what they would affect.  If a change needs a
+ * restart, a reload would be refused and affect nothing, so only new encryption keys are checked.
+ */
 static int
 compare_and_ask(struct plan *p, const struct options *resolved, struct err *e)
 {

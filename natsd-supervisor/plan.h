@@ -18,22 +18,25 @@ struct plan {
 	void (*done)(void *ctx);
 	void *ctx;
 	struct chore chore;
-	struct report report; /* its errors: the reload would fail, whatever the changes are */
+	struct report report; /* any error in here means that the reload would fail */
 	struct options next;
-	bool had_jetstream; /* in the running options */
+	bool had_jetstream; /* JetStream is enabled in the running server */
 	bool is_loaded;
 	struct changes changes;
 	struct impact impact;
 };
 
-/* plan_begin - done is called later, and then plan_end has to be.  False: a reload is under way. */
+/* plan_begin - starts the plan and calls done() later; the caller must then call plan_end().
+ * Returns false, and starts nothing, while a reload is under way. */
 bool plan_begin(struct plan *, struct server *, void (*done)(void *ctx), void *ctx);
 
-/* plan_end - frees it, and lets reloads go on.  plan_free - only the first, also of a zeroed or unfinished plan. */
+/* plan_end - frees the plan, and allows reloads again.
+ * plan_free - only frees it; also accepts a zeroed or unfinished plan. */
 void plan_end(struct plan *);
 void plan_free(struct plan *);
 
-/* plan_status - the command's exit status.  plan_write - 0; -1: no memory. */
+/* plan_status - the exit status for the command that asked for the plan.
+ * plan_write - appends the plan as text or JSON.  Returns 0, or -1 if out of memory. */
 int plan_status(const struct plan *);
 int plan_write(const struct plan *, bool json, struct buf *);
 

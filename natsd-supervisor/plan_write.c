@@ -1,4 +1,4 @@
-/* plan_write - a plan as text and as JSON. */
+/* plan_write - formats what a reload would do (plan.h) as text or as JSON. */
 #include "config.h"
 
 #include <inttypes.h>
@@ -25,7 +25,8 @@ static const struct {
 	[IMPACT_RECHECKED] = { "connections that are checked again", "connections_rechecked" },
 	[IMPACT_SUBSCRIPTIONS] = { "subscriptions that are removed", "subscriptions_removed" },
 	[IMPACT_STREAMS] = { "streams that lose their account", "streams_orphaned" },
-	[IMPACT_MEMORY_STREAMS] = { NULL, "memory_streams_destroyed" } }; /* the outcome names them */
+	/* No text: write_outcome() reports this count. */
+	[IMPACT_MEMORY_STREAMS] = { NULL, "memory_streams_destroyed" } };
 
 int
 plan_status(const struct plan *p)
@@ -39,7 +40,8 @@ would_reload(const struct plan *p)
 	return (p->report.errors.len == 0 && p->changes.worst != CHANGE_NEEDS_RESTART);
 }
 
-/* Only the account's name can hold a blank. */
+/* Takes the next NUL-terminated "account stream" off `names`.  Splits at the last blank, since only
+ * the account's name can contain one. */
 static bool
 next_stream(struct str *names, struct str *account, struct str *stream)
 {

@@ -23,37 +23,40 @@
 
 #define SIGNAL_TRIES 30
 #define SIGNAL_WAIT_MS 500
-/* '+' or '-', a text, a NUL, and after an upgrade the path of supervise_installation. */
+/* Size of the reply to a --signal command: '+' or '-', a text, a NUL, and after an upgrade the path
+ * from supervise_installation(). */
 #define OUTCOME_MAX (ERR_TEXT_MAX + PATH_MAX + 2)
 #define LOG_WAIT_MS 1000
 #define PLAN_PART_MAX 1024
 #define PLAN_TEXT_MAX ((size_t)256 << 20)
-#define PLAN_SEND_MS 30000 /* for the command to read it */
-#define UPGRADE_REASON_MAX 300 /* leaves room for the names of the programs */
+#define PLAN_SEND_MS 30000 /* how long the server waits for the command to read more of a plan */
+/* Bytes of a failure's reason, so that the reply has room for the programs' names. */
+#define UPGRADE_REASON_MAX 300
 
 struct requests {
 	struct server *server;
 	struct event *readable; /* not pending while a request is under way */
 	int signals;
-	int requester; /* -1: none */
+	int requester; /* socket to the command that waits for the outcome; -1: none */
 	enum role restarting;
 	bool awaits_reload;
 
-	/* A script may read the log when the command returns, so the outcome waits for it a little. */
+	/* The reply to the command.  It waits up to LOG_WAIT_MS for the log to be written, since a
+	 * script may read the log as soon as the command returns. */
 	char outcome[OUTCOME_MAX];
-	size_t outcome_len; /* 0: none waits */
+	size_t outcome_len; /* 0: no reply is waiting to be sent */
 	struct event *log_check;
 	uint64_t log_end;
 	struct mono log_deadline;
 
 	struct plan plan;
 	bool plan_as_json;
-	struct event *plan_retry; /* while a reload is under way */
-	struct buf plan_text;	  /* goes ahead of the outcome */
+	struct event *plan_retry; /* timer that retries the plan while a reload is under way */
+	struct buf plan_text;	  /* sent to the command before `outcome` */
 	size_t plan_sent;
 };
 
-/* ---- the command ---- */
+/* ---- the side of the --signal command ---- */
 
 static int
 accept_server(const struct callback *c, int listener)
@@ -103,7 +106,8 @@ reach_server(struct callback *c, struct err *e)
 	return (fd);
 }
 
-/* A server that was not started through a link cannot follow it. */
+/* Warns if the server takes its programs from another installation than this command's, as when it
+ * was not started through the symbolic link that was switched to the new release. */
 static void
 compare_installations(const char *servers)
 {
@@ -158,7 +162,8 @@ requests_send(pid_t server, const char *request, struct err *e)
 static void
 deliver_outcome(struct requests *r)
 {
-	(void)send(r->requester, r->outcome, r->outcome_len, MSG_NOSIGNAL); /* it may have left */
+	/* The command may have exited, so errors are ignored. */
+	(void)send(r->requester, r->outcome, r->outcome_len, MSG_NOSIGNAL);
 	close(r->requester);
 	r->requester = -1;
 	r->outcome_len = r->plan_sent = 0;
@@ -202,7 +207,9 @@ on_plan_writable(evutil_socket_t fd, short what, void *arg)
 	if ((what & EV_WRITE) != 0 && send_plan_text(r)) {
 		deliver_outcome(r);
 	} else if ((what & EV_WRITE) == 0 || event_base_once(r->server->base, fd, EV_WRITE, on_plan_writable, r, &patience) != 0) {
-		shutdown(fd, SHUT_WR); /* a part must not pass for the whole */
+		/* Suppress the status, so that the command does not take a truncated plan for a
+		 * whole one. */
+		shutdown(fd, SHUT_WR);
 		deliver_outcome(r);
 	}
 }
@@ -402,7 +409,8 @@ connect_requester(struct requests *r, const char *request, int token)
 	return (true);
 }
 
-/* A signal whose sender no longer listens is a repetition or was given up. */
+/* Finds out what was requested by trying each request's socket.  If no command listens, the signal
+ * was a repeat or the command has given up. */
 static void
 on_signal(evutil_socket_t fd, short what, void *arg)
 {

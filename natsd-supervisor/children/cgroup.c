@@ -22,7 +22,8 @@ struct controller {
 
 /* ---- one group ---- */
 
-/* A word of the file's first line, from 0.  A missing file, "max" and -1 all mean no limit. */
+/* Parses word number `word`, counted from 0, of the file's first line.  A missing file, "max" and
+ * -1 all mean no limit. */
 static uint64_t
 read_number(const char *dir, const char *file, unsigned word)
 {
@@ -150,7 +151,8 @@ cgroup_processors(uint64_t cores, uint64_t quota)
 	return (quota >= cores * CGROUP_PROCESSOR ? cores : howmany(quota, CGROUP_PROCESSOR));
 }
 
-#define JETSTREAM_POLLERS 4 /* the hubs and sync threads of natsd-js and natsd-raft */
+/* Threads that may poll: the hub and the sync thread of natsd-js and of natsd-raft. */
+#define JETSTREAM_POLLERS 4
 
 bool
 cgroup_can_poll(uint64_t cores, uint64_t quota, uint64_t workers, bool jetstream)
@@ -161,7 +163,9 @@ cgroup_can_poll(uint64_t cores, uint64_t quota, uint64_t workers, bool jetstream
 }
 
 #define WORKERS_MOST 128
-#define WORKER_MEMORY (UINT64_C(256) << 20) /* each has its own ring to natsd-js and its own backlog */
+/* Bytes of the memory limit per front worker, since each has its own ring to natsd-js and its own
+ * backlog. */
+#define WORKER_MEMORY (UINT64_C(256) << 20)
 
 int64_t
 cgroup_workers(int64_t processors, uint64_t memory)

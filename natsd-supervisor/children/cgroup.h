@@ -14,7 +14,7 @@
 #define CGROUP_ROOT "/sys/fs/cgroup"
 #define CGROUP_PROCESSOR UINT64_C(1000) /* the quota of one whole processor */
 
-/* cgroup_memory - bytes. */
+/* cgroup_memory - the memory limit, in bytes. */
 uint64_t cgroup_memory(const char *membership, const char *root);
 
 /* cgroup_quota - processor time, in thousandths of a processor. */

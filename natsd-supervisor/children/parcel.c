@@ -10,10 +10,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* For one kept SOCKETS, and for the rings, sockets and files that the start of a program needs. */
+/* Descriptors that the supervisor needs beside the connections' sockets: for one queued SOCKETS
+ * message, and for the rings, sockets and files of a starting program. */
 #define SPARE_DESCRIPTORS (CTL_FDS_MAX + 64U)
 
-/* Trying also grows the table of descriptors, which would otherwise take its time during the pause. */
+/* Really opening the descriptors also grows the kernel's descriptor table now, and not while
+ * clients wait for the hand-over. */
 bool
 parcel_has_descriptors(uint32_t sockets, int any)
 {

@@ -1,6 +1,6 @@
 /*
- * parcel - the image and the sockets of a front's connections, held unread on their way to its successor
- * (docs/internals/restart-front.md).
+ * parcel - the sockets of a front's connections and their saved state (the *image*), which the
+ * supervisor holds, without reading them, for the next front (docs/internals/restart-front.md).
  *
  *	NONE --parcel_open--> FILLING --parcel_seal--> WHOLE <--parcel_recall-- GIVING
  *							  `------parcel_release------^
@@ -17,27 +17,35 @@ struct parcel {
 	int image;
 	int *sockets;
 	uint32_t n, most, given;
-	unsigned unanswered; /* of the SOCKETS that the successor was sent */
+	unsigned unanswered; /* SOCKETS messages that the new front has not yet confirmed */
 	uint8_t key[CTL_PARCEL_KEY_BYTES];
 };
 
-/* parcel_has_descriptors - this process could hold so many sockets beside what it needs itself.  It tries that
- * with copies of any open descriptor. */
+/* parcel_has_descriptors - whether this process can hold that many sockets beside its own
+ * descriptors.  It finds out by duplicating `any`, an open descriptor. */
 bool parcel_has_descriptors(uint32_t sockets, int any);
 
-/* parcel_open - takes the image's memory over.  0; -1: no memory. */
+/* parcel_open - takes ownership of `image`, the shared memory for the connections' state.  Returns
+ * 0, or -1 if out of memory. */
 int parcel_open(struct parcel *, int image, uint32_t most_sockets);
 
 /* parcel_announce - sends PARCEL, to the old front or to a successor.  0; -1. */
 int parcel_announce(const struct parcel *, struct ctl *, struct err *);
 
-/* parcel_take - the descriptors of a SOCKETS.  parcel_seal - on PACKED.  0; -1: the front broke the rules. */
+/*
+ * parcel_take - keeps the descriptors of a SOCKETS message from the old front.
+ * parcel_seal - marks the parcel complete when that front sends PACKED.
+ * Both return 0, or -1 if the front violated the protocol.
+ */
 int parcel_take(struct parcel *, struct ctl_msg *);
 int parcel_seal(struct parcel *);
 
-/* parcel_release - a successor has had its GO.  parcel_recall - it has ended without SERVE.
- * parcel_give - in between, as many SOCKETS as the channel and CTL_SOCKETS_WINDOW allow now.  0; -1.
- * parcel_taken - on its TAKEN.  0; -1: it broke the rules. */
+/*
+ * parcel_release - begins passing the sockets to a new front, which has been sent GO.
+ * parcel_recall - keeps them for another front, if that one ended before it was told to serve.
+ * parcel_give - sends as many SOCKETS messages as `ctl` and CTL_SOCKETS_WINDOW allow.  0 or -1.
+ * parcel_taken - notes the new front's TAKEN reply.  Returns 0, or -1 if none was due.
+ */
 void parcel_release(struct parcel *);
 void parcel_recall(struct parcel *);
 int parcel_give(struct parcel *, struct ctl *, struct err *);

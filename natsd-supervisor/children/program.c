@@ -51,7 +51,8 @@ in_build_tree(const char *name, const char *own, char path[PATH_MAX])
 	return (access(path, F_OK) == 0);
 }
 
-/* An installation may have been moved as a whole, from the folder that has both directories. */
+/* Looks for the program relative to our executable, as LIBEXECDIR is relative to SBINDIR, so that
+ * an installation can be moved as a whole. */
 static bool
 in_installation(const char *name, const char *own, char path[PATH_MAX])
 {
@@ -69,7 +70,8 @@ in_installation(const char *name, const char *own, char path[PATH_MAX])
 	    PATH_MAX && access(path, F_OK) == 0);
 }
 
-/* False: it is not beside `own`.  The keeper is the supervisor's executable under another name. */
+/* Sets `path` to the role's executable.  False: it was not found relative to `own`, and `path` is
+ * in LIBEXECDIR.  The keeper is the supervisor's executable under another name. */
 static bool
 find(enum role role, const char *own, char path[PATH_MAX])
 {
@@ -133,7 +135,8 @@ program_open_own(struct program *p, struct err *e)
 	return (0);
 }
 
-/* A shell's $PWD has the links by which the directory was entered. */
+/* Prefers $PWD to getcwd(), since it keeps the symbolic links by which the directory was
+ * entered. */
 static bool
 make_absolute(const char *name, char path[PATH_MAX])
 {
@@ -175,7 +178,8 @@ program_started_as(const char *argv0, const struct program *own, char path[PATH_
 		snprintf(path, PATH_MAX, "%s", own->path);
 }
 
-/* A link named nats-server may have been turned to another server, which must not be run. */
+/* The target must have our executable's name: a symbolic link named nats-server may now point to a
+ * different server program, which must not be run. */
 bool
 program_follow(const char *started_as, const struct program *own, char path[PATH_MAX])
 {

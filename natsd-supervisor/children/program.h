@@ -1,9 +1,10 @@
 /*
- * program - finds and opens the executables.  They are opened at the start, so replacing them on the
- * disk does not change a running server.  These calls may wait for a disk.
+ * program - finds and opens the executables.  They are opened at the start, so replacing them on
+ * the disk does not change a running server.  These calls may wait for a disk.
  *
- * `own` is the path of a natsd-supervisor without links.  The other programs of its release are in a
- * build tree around it, or stand to it as LIBEXECDIR stands to SBINDIR, or else are in LIBEXECDIR.
+ * `own` is the path of a natsd-supervisor, with symbolic links resolved.  The other programs are
+ * looked for in the build tree around it, then at the relative path that leads from SBINDIR to
+ * LIBEXECDIR, then in LIBEXECDIR itself.
  */
 #ifndef SUPERVISOR_PROGRAM_H
 #define SUPERVISOR_PROGRAM_H
@@ -36,19 +37,19 @@ file_id_equal(struct file_id a, struct file_id b)
 /* program_open_own - our own executable, and the path where it was installed.  0; -1. */
 int program_open_own(struct program *, struct err *);
 
-/* program_started_as - the absolute path by which we were started, with its links.  That of `own`,
- * if argv0 does not lead to it. */
+/* program_started_as - the absolute path by which we were started, with symbolic links unresolved.
+ * Falls back on own->path if argv0 does not lead to our executable. */
 void program_started_as(const char *argv0, const struct program *own, char path[PATH_MAX]);
 
-/* program_follow - the supervisor to which that path leads now.  False: to none; `path` stays as it
- * is, so that a broken link does not undo an upgrade. */
+/* program_follow - resolves `started_as` to the supervisor executable that it names now.  False: it
+ * names none; `path` is unchanged, so that a broken link does not undo an upgrade. */
 bool program_follow(const char *started_as, const struct program *own, char path[PATH_MAX]);
 
 /* program_is_beside - whether a role's executable was found by its place relative to `own`. */
 bool program_is_beside(enum role, const char *own);
 
-/* program_open - the executable that is installed for a role now.  0; -1: it cannot be executed.
- * program_installed - only which file that is. */
+/* program_open - opens the executable now installed for a role.  -1: it cannot be executed.
+ * program_installed - identifies that file without opening it. */
 int program_open(enum role, const char *own, struct program *, struct err *);
 struct file_id program_installed(enum role, const char *own);
 

@@ -35,7 +35,8 @@ on_surveyed(void *ctx)
 	memcpy(v->known, v->found, sizeof(v->known));
 }
 
-/* No answer waits for it.  During a restart, another chore may be writing `installation`. */
+/* Checks in the background which executables are installed; replies use the previous result.
+ * Skipped during a restart, when another thread may be writing `installation`. */
 static void
 begin_survey(struct supervise *s)
 {
@@ -163,7 +164,8 @@ on_space_measured(void *ctx)
 	usage_answer(s);
 }
 
-/* If the file system does not respond, the next tick or question gets the last known space. */
+/* Answers the front's request for resource usage after measuring the disk in the background.  If
+ * the file system hangs, the next tick or request answers with the last known space. */
 void
 usage_asked(struct supervise *s, uint64_t token)
 {
@@ -192,7 +194,8 @@ read_creds(void *ctx)
 	c->fd = leaf_share_credentials(c->configured ? c->file : NULL, &c->why);
 }
 
-/* The front's remote waits for the answer, so a front that cannot get it is replaced. */
+/* The front's leaf connection waits for these credentials, so if no reply can be sent, the front is
+ * killed and restarted. */
 static void
 on_creds_read(void *ctx)
 {

@@ -3,11 +3,12 @@
  *
  *	WAIT		a reload that is under way ends
  *	COUNT		the front makes no new connections, and counts those that it has
- *	RESERVE		if it can keep some, a chore takes the memory for its image
- *	STOP		the commit point: it closes the others, fills the parcel and exits
+ *	RESERVE		if some can be kept, shared memory for their state is allocated
+ *	STOP		the commit point: the front closes the others, passes the kept ones
+ *			to the supervisor (the *parcel*, parcel.h) and exits
  *
- * In START and FALLBACK a successor gets the parcel and the old rings.  It is told to serve them once it has
- * adopted the parcel, and from then on no other process can get that.
+ * In START and FALLBACK the new front gets the parcel and the old rings.  It is told to serve once
+ * it has adopted the connections; from then on they cannot be given to another process.
  */
 #include "config.h"
 
@@ -19,7 +20,9 @@
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
-#define IMAGE_SLACK_BYTES 65536U /* beside a quarter more than was counted; an image may still grow beyond that */
+/* Memory reserved for the connections' state in addition to 5/4 of the front's estimate.  The state
+ * may still grow beyond that. */
+#define IMAGE_SLACK_BYTES 65536U
 
 static struct supervised *
 front_of(struct supervise *s)
@@ -39,7 +42,8 @@ set_deadline(struct supervise *s, int64_t ms)
 	event_add(s->restart_deadline, &(struct timeval){ .tv_sec = ms / 1000 });
 }
 
-/* A compromised front can keep the watchdog content, so that is not enough. */
+/* A step of the front's restart has missed its deadline.  The watchdog alone is not enough, since a
+ * compromised front could answer its pings and never finish. */
 void
 restart_overdue(evutil_socket_t fd, short what, void *arg)
 {
@@ -64,7 +68,7 @@ restart_holds_front(const struct supervise *s)
 	return (s->restart.step >= RESTART_COUNT && s->restart.target->child.role == ROLE_FRONT);
 }
 
-/* ---- before the commit ---- */
+/* ---- before the old front is told to stop ---- */
 
 static void
 send_retire(struct supervised *front, bool cancel)
@@ -79,7 +83,8 @@ send_retire(struct supervised *front, bool cancel)
 	supervise_flush(front);
 }
 
-/* An upgrade only gives up at its deadline, and so can do that before the watchdog acts. */
+/* Asks the front to count its connections, once no reload is running.  An upgrade has a shorter
+ * deadline than the watchdog, because missing it only cancels the replacement and kills nothing. */
 void
 front_change_begin(struct supervise *s)
 {
@@ -116,7 +121,7 @@ links_to_close(const struct front_change *c)
 	return (c->is_reset || is_obstructed(c) || c->counts.keepable_links < c->counts.links ? c->counts.links : 0);
 }
 
-/* A connection that is opening may be established by the time of packing. */
+/* Connections still in their handshake count too: they may be established by the hand-over. */
 static uint32_t
 most_sockets(const struct ctl_retiring *n)
 {
@@ -164,7 +169,8 @@ may_go_on(struct supervise *s)
 	return (true);
 }
 
-/* Beyond a cgroup's limit, taking the memory would not fail, but get a process killed. */
+/* Checks the memory limit first: beyond a cgroup's limit the allocation would not fail, but get a
+ * process killed. */
 static void
 reserve(void *ctx)
 {
@@ -229,7 +235,7 @@ find_obstacle(struct supervise *s)
 		err_set(&c->obstacle, "memory is still being reserved for an earlier attempt");
 }
 
-/* The text goes to the operator's terminal. */
+/* Replaces unprintable characters in the front's text, which goes to the operator's terminal. */
 static void
 take_counts(struct front_change *c, const struct ctl_retiring *counts)
 {
@@ -250,7 +256,7 @@ front_counted(struct supervise *s, const struct ctl_retiring *counts)
 	if (front_of(s)->owed_counts == 0)
 		return (-1);
 	if (--front_of(s)->owed_counts > 0 || s->restart.step != RESTART_COUNT)
-		return (0); /* that question was cancelled */
+		return (0); /* the reply to a RETIRE that was cancelled since */
 	take_counts(c, counts);
 	if (could_keep)
 		find_obstacle(s);
@@ -263,7 +269,7 @@ front_counted(struct supervise *s, const struct ctl_retiring *counts)
 	return (0);
 }
 
-/* ---- after it ---- */
+/* ---- after the old front is told to stop ---- */
 
 void
 front_stopped(struct supervise *s, const struct supervised *sd)
@@ -293,7 +299,7 @@ front_progresses(struct supervise *s, const struct supervised *sd)
 		set_deadline(s, patience_ms());
 }
 
-/* The copies are closed after SERVE, since clients are waiting. */
+/* Our copies of the sockets are closed only after SERVE is sent, since clients are waiting. */
 int
 front_adopted(struct supervise *s, const struct ctl_adopted *m)
 {
@@ -303,7 +309,9 @@ front_adopted(struct supervise *s, const struct ctl_adopted *m)
 	if (s->parcel.state != PARCEL_GIVING || s->parcel.given < s->parcel.n)
 		return (-1);
 	if (front->pid == 0)
-		return (0); /* it has died since, and the previous executable gets the parcel */
+		/* The new front has died since; the previous executable will get the
+		 * connections. */
+		return (0);
 	event_del(s->restart_deadline);
 	s->restart.front.fate = FRONT_ADOPTED;
 	s->restart.front.adopted = *m;
@@ -323,7 +331,8 @@ front_change_lost(struct supervise *s)
 		s->restart.front.fate = FRONT_HANDING;
 }
 
-/* A front that was asked and stays must accept again, also if it reads the question only later. */
+/* If the front was sent RETIRE but is not replaced, cancels that so that it accepts connections
+ * again, even if it has not read the RETIRE yet. */
 void
 front_change_end(struct supervise *s)
 {

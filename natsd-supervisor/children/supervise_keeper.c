@@ -35,7 +35,8 @@ make_channel(struct supervise *s, int pair[2], struct err *e)
 	return (0);
 }
 
-/* One for each processor, like the threads that run handshakes. */
+/* Makes the front's sockets for private-key operations: one for each processor, like the threads
+ * that run TLS handshakes. */
 static int
 make_channels(struct supervise *s, struct err *e)
 {
@@ -49,7 +50,7 @@ make_channels(struct supervise *s, struct err *e)
 	return (0);
 }
 
-/* The server can run without it. */
+/* Opens an OCSP cache directory.  A failure is only logged: the server can run without a cache. */
 static void
 open_cache(struct cache_dir *d, const char *path, int like)
 {
@@ -161,7 +162,8 @@ keeper_handover(struct supervise *s, struct supervised *sd, struct err *e)
 	}
 	if (ctl_send_go(sd->child.ctl, &(struct ctl_go){ 0 }, e) != 0)
 		return (-1);
-	/* The keeper starts a thread for each, which must happen inside the sandbox. */
+	/* The key sockets follow GO: the keeper starts a thread for each, which must happen inside
+	 * its sandbox. */
 	for (unsigned i = 0; !front && i < k->nchannels; i++)
 		handover_store(sd, CTL_STORE_KEY_CHANNEL, k->channels[i][1]);
 	if (!front)

@@ -3,14 +3,14 @@
  * restart, all for an upgrade.  Nothing is replaced until all have passed their trial.  Then each in
  * turn takes the other steps.  The front has its trial and its steps last (docs/internals/restart-front.md).
  *
- *	OPEN		a chore opens the installed executables
+ *	OPEN		a background task opens the installed executables
  *	TRIAL		a process of the new executable gets HELLO, CONFIG and PING but neither rings
  *			nor stores; its answer shows that it runs and that the versions match
  *	WAIT, COUNT, RESERVE	only the front: see supervise_front.c
  *	STOP		the running process finishes its work and exits
  *	START		the new executable opens the stores; READY ends its restart
- *	FALLBACK	it did not: the previous executable, still open, is started again, and the
- *			remaining programs are left alone
+ *	FALLBACK	if START failed: the previous executable, still open, is started again,
+ *			and the remaining programs are left alone
  */
 #include "config.h"
 
@@ -90,7 +90,7 @@ restart_check_running(const struct supervise *s, const struct supervised *sd, st
 	return (0);
 }
 
-/* ---- the trial ---- */
+/* ---- the trial run of a new executable ---- */
 
 static void
 on_trial_readable(evutil_socket_t fd, short what, void *arg)
@@ -157,7 +157,7 @@ restart_trial_exited(struct supervise *s, int status)
 	restart_finish(s, r->why.text);
 }
 
-/* ---- the change ---- */
+/* ---- replacing the running process ---- */
 
 static void
 begin_change(struct supervise *s)
@@ -172,11 +172,12 @@ begin_change(struct supervise *s)
 		front_change_begin(s);
 	} else {
 		r->step = RESTART_STOP;
-		stop_ask(r->target, true); /* the watchdog kills one that hangs */
+		stop_ask(r->target, true); /* the watchdog kills the process if it hangs */
 	}
 }
 
-/* If the front's death has ended the reload, restart_lost follows. */
+/* Continues a restart that waited for a reload.  If the reload ended because the front died,
+ * restart_lost() continues it instead. */
 void
 restart_resume(struct supervise *s)
 {
@@ -270,7 +271,8 @@ proceed(struct supervise *s)
 		restart_finish(s, "");
 }
 
-/* If a link has led to another release that lacks a program, ours is not the installed one. */
+/* Identifies the role's installed executable.  If our start path now leads to another release that
+ * lacks the program, returns no file, so that the running one does not pass for up to date. */
 static struct file_id
 find_installed(const struct supervise *s, enum role role)
 {

@@ -13,7 +13,7 @@
 #include "common/base/log.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
-static const struct timeval stop_time = { .tv_sec = 3 }; /* for each stage */
+static const struct timeval stop_time = { .tv_sec = 3 }; /* time limit for each shutdown stage */
 
 static bool
 hubs_run(const struct supervise *s)
@@ -86,7 +86,7 @@ stop_next(struct supervise *s)
 {
 	struct supervised *front = &s->children[SUPERVISE_FRONT], *js = &s->children[SUPERVISE_JS];
 
-	if (s->awaits_mqtt) { /* a program that this stage needs has died */
+	if (s->awaits_mqtt) { /* a program died while the MQTT clients were being closed */
 		stop_hubs(s);
 		return;
 	}
@@ -153,7 +153,9 @@ supervise_lame_duck(struct supervise *s)
 	struct err e;
 
 	if ((s->is_lame_due = s->parcel.state != PARCEL_NONE))
-		return; /* only the successor can let these clients go one by one */
+		/* During a hand-over, wait for the new front: only it can close the clients
+		 * gradually. */
+		return;
 	s->lame = true;
 	s->setup.on_lame_begin(s->setup.ctx);
 	if (raft->child.ctl != NULL && ctl_send_lame_duck(raft->child.ctl, &m, &e) == 0)

@@ -39,7 +39,7 @@ check_first_start(struct start *s, struct err *e)
 		return (err_wrap(e, "cannot tell whether there are streams of a nats-server for "
 		    "\"natsd-store import\""));
 	if (old.streams == 0) {
-		(void)unlink(s->origin_file); /* of a store that was removed */
+		(void)unlink(s->origin_file); /* may be left from a removed natsd store */
 		return (0);
 	}
 	if (!s->clustered || !old.clustered)

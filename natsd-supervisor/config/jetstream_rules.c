@@ -13,7 +13,8 @@
 #define BYTES_TEXT_MAX 32
 #define NOT_RELOADED "config reload not supported for "
 
-/* The account's array has room.  A mapping of the same source in the file wins. */
+/* Adds a subject mapping, unless the configuration has one for the same source.  The caller has
+ * made room in to->mappings. */
 static int
 add_mapping(struct access *a, struct access_account *to, struct str source, struct str subject,
     struct err *e)
@@ -33,7 +34,8 @@ add_mapping(struct access *a, struct access_account *to, struct str source, stru
 	return (access_str(a, &m->source, source, e));
 }
 
-/* From the domain's subjects to the plain ones, or `outward` the other way. */
+/* Maps the API subjects of a JetStream domain to those without a domain, or with `outward` the
+ * other way. */
 static int
 map_domain(struct access *a, struct access_account *to, const char *domain, bool outward,
     struct err *e)
@@ -74,7 +76,8 @@ map_default_domains(struct options *o, struct err *e)
 	return (0);
 }
 
-/* A new meta group waits for this many servers; afterwards its log knows them. */
+/* Guesses the cluster's size from the route and gateway URLs; 0: not clustered.  Only a new cluster
+ * needs the guess; later its Raft log lists the servers. */
 static int64_t
 expected_servers(const struct options *o)
 {
@@ -134,7 +137,8 @@ check_domain(const char *domain, struct err *e)
 	return (0);
 }
 
-/* Takes an account's limit from what the server's leaves; negative ones are not set. */
+/* Subtracts an account's limit from what is left of the server's; false if it does not fit.  A
+ * negative value means no limit. */
 static bool
 reserve(int64_t *left, int64_t limit)
 {
@@ -203,7 +207,8 @@ cipher_name(const struct options *o)
 	return (strcmp(o->js_cipher, "aes") == 0 ? "AES-GCM" : "ChaCha20-Poly1305");
 }
 
-/* Unlike other refusals, those of keys do not show the values.  A typing error in the key changes nothing. */
+/* A reload may change the encryption key only if prev_key is the running key.  Unlike other reload
+ * errors, these do not show the keys' old and new values. */
 static int
 check_keys(const struct options *old, const struct options *next, struct err *e)
 {
@@ -230,7 +235,7 @@ check_domain_change(const struct options *old, const struct options *next, struc
 	    old->mqtt_port != 0 ? "MQTT" : "an operator"));
 }
 
-/* natsd-js judges lower limits, since it knows what is stored. */
+/* Lowered storage limits are not checked here but by natsd-js, which knows how much is stored. */
 int
 jetstream_check_reload(const struct options *old, const struct options *next, struct err *e)
 {

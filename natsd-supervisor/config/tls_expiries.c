@@ -11,8 +11,8 @@
 #include "natsd-supervisor/config/tls_files.h"
 #include "natsd-supervisor/config/tls_renew.h"
 
-#define FILES_MAX 1024u	   /* lines, and so samples in /metrics */
-#define FILE_SHOWN_MAX 255u /* bytes at the end of a path */
+#define FILES_MAX 1024u	   /* most certificate files listed; each is a sample in /metrics */
+#define FILE_SHOWN_MAX 255u /* of a longer path, only this many final bytes are shown */
 #define WARN_AHEAD_S (14 * 86400LL)
 
 struct list {
@@ -37,11 +37,14 @@ chain_until(const char *pem)
 {
 	struct tls_dates dates;
 
-	(void)tls_files_dates(pem, &dates); /* a start accepts a chain with malformed members */
+	/* Errors are ignored, since the server also starts with malformed certificates in
+	 * a chain. */
+	(void)tls_files_dates(pem, &dates);
 	return (dates.earliest_until_s);
 }
 
-/* A bundle such as the system's always has some roots that have expired, and that nobody needs. */
+/* When the CAs that this tls block needs expire.  Not simply the earliest date in the file: a
+ * bundle such as the system's always has expired roots that nobody needs. */
 static int64_t
 authorities_until(const struct tls_options *t)
 {
@@ -55,7 +58,8 @@ authorities_until(const struct tls_options *t)
 	return (earliest);
 }
 
-/* trusting: the block whose authorities the file holds; NULL: it holds a chain. */
+/* Adds the line for one file.  trusting: for a CA file, its tls block; NULL for a certificate
+ * chain. */
 static int
 add(struct list *l, const char *block, const char *file, const char *pem, const struct tls_options *trusting)
 {

@@ -11,7 +11,7 @@
 
 #define LIVE ".jwt"
 #define DELETED ".jwt.deleted"
-#define SCAN_STEP 64 /* files */
+#define SCAN_STEP 64 /* directory entries read in one step of a scan */
 
 struct file_name {
 	char text[NKEY_PUBLIC_TEXT + sizeof(DELETED)];
