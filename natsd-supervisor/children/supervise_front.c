@@ -31,7 +31,7 @@ front_of(struct supervise *s)
 }
 
 static int64_t
-patience_ms(void)
+step_timeout_ms(void)
 {
 	return (2 * child_policy.silent_ms);
 }
@@ -53,7 +53,7 @@ restart_overdue(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	if (r->step == RESTART_WAIT && !r->target->awaited) /* another program delays the reload */
-		set_deadline(s, patience_ms());
+		set_deadline(s, step_timeout_ms());
 	else if (r->step == RESTART_RESERVE)
 		restart_finish(s, "natsd-front was not replaced, since the memory for its connections was not reserved in time");
 	else if (r->step <= RESTART_COUNT && r->kind == RESTART_OF_ALL)
@@ -94,11 +94,11 @@ front_change_begin(struct supervise *s)
 	if (s->reload != RELOAD_IDLE) {
 		log_info("Waiting for a reload to end before natsd-front is replaced");
 		r->step = RESTART_WAIT;
-		set_deadline(s, patience_ms());
+		set_deadline(s, step_timeout_ms());
 		return;
 	}
 	r->step = RESTART_COUNT;
-	set_deadline(s, r->kind == RESTART_OF_ALL ? child_policy.enough_ms : patience_ms());
+	set_deadline(s, r->kind == RESTART_OF_ALL ? child_policy.enough_ms : step_timeout_ms());
 	send_retire(r->target, false);
 }
 
@@ -139,7 +139,7 @@ commit(struct supervise *s)
 	log_info("Stopping natsd-front for its successor");
 	s->restart.step = RESTART_STOP;
 	c->fate = hands_over ? FRONT_HANDING : FRONT_CLOSING;
-	set_deadline(s, patience_ms() + (hands_over ? patience_ms() + paced * 1000 / CTL_CLOSES_PER_SECOND : 0));
+	set_deadline(s, step_timeout_ms() + (hands_over ? step_timeout_ms() + paced * 1000 / CTL_CLOSES_PER_SECOND : 0));
 	if (hands_over && parcel_announce(&s->parcel, front_of(s)->child.ctl, &e) != 0)
 		child_kill_after(&front_of(s)->child, &e);
 	stop_ask(front_of(s), true);
@@ -212,7 +212,7 @@ begin_reserving(struct supervise *s)
 	uint64_t counted = s->restart.front.counts.image_bytes;
 
 	s->restart.step = RESTART_RESERVE;
-	set_deadline(s, patience_ms());
+	set_deadline(s, step_timeout_ms());
 	r->bytes = counted + counted / 4 + IMAGE_SLACK_BYTES;
 	r->resident_bytes = usage_resident_bytes(s);
 	chore_start(s->setup.chores, &r->chore, reserve, on_reserved, s);
@@ -289,14 +289,14 @@ void
 front_inherits(struct supervise *s)
 {
 	parcel_release(&s->parcel);
-	set_deadline(s, patience_ms());
+	set_deadline(s, step_timeout_ms());
 }
 
 void
 front_progresses(struct supervise *s, const struct supervised *sd)
 {
 	if (sd == front_of(s) && s->parcel.state == PARCEL_GIVING)
-		set_deadline(s, patience_ms());
+		set_deadline(s, step_timeout_ms());
 }
 
 /* Our copies of the sockets are closed only after SERVE is sent, since clients are waiting. */
