@@ -17,34 +17,45 @@ struct assignment;
 
 extern const struct api_service api_service;
 
-int api_check_call(struct api_call *); /* its API level and its account */
+/* api_check_call - refuses the call if its API level or its account is not acceptable. */
+int api_check_call(struct api_call *);
 
 /* ---- api_routing.c ---- */
 
 enum responder {
-	SUBSCRIBER, /* the stream or consumer subscribes to it by itself */
+	/* None here: the stream or consumer has its own subscription for this request. */
+	SUBSCRIBER,
 	META_LEADER,
 	PLACING_LEADER, /* the meta leader, once it knows the servers */
-	RESTORE_PLACER, /* likewise, but the server that receives a backup resumes it */
-	CONSUMER_PLACER, /* likewise, but the stream's leader for the consumer of a mirror or source */
+	/* Like PLACING_LEADER, but a restore is resumed by the server that was receiving it. */
+	RESTORE_PLACER,
+	/* Like PLACING_LEADER, but the stream's leader creates the direct consumer of a mirror or
+	 * source. */
+	CONSUMER_PLACER,
 	ASSET_LEADER,
-	ASSET_READER, /* its leader, once a majority confirms that it still is */
-	ASSET_INFO,   /* its leader or, without one, a member */
+	/* The leader of the stream or consumer, once a majority confirms that it still leads. */
+	ASSET_READER,
+	/* The leader of the stream or consumer or, if it has none, another member of its group. */
+	ASSET_INFO,
 	EVERY_SERVER,
 };
 
-/* cluster_identify - gives a request in the system account the account of its client.  false: that
- * account is not known here. */
+/* cluster_identify - API requests arrive in the system account; this sets the request's account to
+ * that of the client that sent it.  Returns false if that account is not known here. */
 bool cluster_identify(struct request *);
 void cluster_take_unknown(struct request *);
-struct str cluster_client(const struct request *); /* as JSON */
+/* cluster_client - returns the description of the request's client, as JSON. */
+struct str cluster_client(const struct request *);
 
-/* cluster_admit - 0: this server handles the call, whose directory is then set.  -1: it is silent, refuses or defers. */
+/* cluster_admit - returns 0 if this server is to handle the call, and then c->directory is set.
+ * Returns -1 if this server ignores, refuses or postpones the call. */
 int cluster_admit(struct api_call *, enum responder);
-/* cluster_confirm_refusal - the refusal of a change waits until a majority has confirmed the leader that decided it. */
+/* cluster_confirm_refusal - holds back the error reply to a modifying request until a majority has
+ * confirmed that this server still leads. */
 void cluster_confirm_refusal(struct api_call *);
-/* cluster_screen_refusal - the call was refused unseen.  That stands only if no other server would handle it.  Otherwise this
- * server is silent or, if it may be the new leader, leaves the outcome open. */
+/* cluster_screen_refusal - for a call that was refused before its handler ran.  The refusal is sent
+ * only if this server is responsible for the call.  Otherwise it sends nothing or, if it may be the
+ * new leader, API_CLUSTER_NOT_AVAIL. */
 void cluster_screen_refusal(struct api_call *, enum responder);
 
 /* ---- the handlers ---- */
@@ -66,61 +77,76 @@ int api_consumer_delete(struct api_call *);
 int api_consumer_pause(struct api_call *);
 int api_consumer_reset(struct api_call *);
 int api_consumer_unpin(struct api_call *);
-int api_names(struct api_call *); /* of streams or, if one is named, of its consumers */
-int api_list(struct api_call *);  /* likewise */
+/* api_names - lists the names of the streams or, if the call names a stream, of its consumers. */
+int api_names(struct api_call *);
+/* api_list - like api_names, but lists the full info of each stream or consumer. */
+int api_list(struct api_call *);
 
-/* In a cluster only. */
+/* Handlers of the requests that exist only in a cluster. */
 int api_stream_move(struct api_call *);
 int api_stream_cancel_move(struct api_call *);
 int api_peer_replace(struct api_call *);
-int api_step_down(struct api_call *); /* of any leader */
+/* api_step_down - makes the leader of the meta group, a stream or a consumer step down. */
+int api_step_down(struct api_call *);
 int api_server_remove(struct api_call *);
 int api_server_evacuate(struct api_call *);
 int api_rescue(struct api_call *);
 int api_orphan_list(struct api_call *);
-int api_orphan_delete(struct api_call *); /* the server that is named answers */
+/* api_orphan_delete - deletes an unassigned stream.  Only the server named in the request
+ * replies. */
+int api_orphan_delete(struct api_call *);
 
 /* ---- shared by the handlers ---- */
 
 /* api_stream_check - all that a configuration must pass to create a stream that does not exist. */
 int api_stream_check(struct api_call *, struct stream_config *);
 
-/* api_with_config - reads a stream's configuration for `decide`, and frees it unless it is taken over. */
+/* api_with_config - parses a stream configuration and passes it to `decide`.  Frees it afterwards,
+ * unless `decide` has taken ownership by setting the pointer to NULL. */
 int api_with_config(struct api_call *, struct str json, int (*decide)(struct api_call *, struct stream_config **));
 
-void alternates_write(const struct api_call *); /* that member of stream info, if there are mirrors */
+/* alternates_write - writes the JSON member "alternates" of stream info, if there are mirrors. */
+void alternates_write(const struct api_call *);
 
 /* ---- api_diagnosis.c, for info requests ---- */
 
 bool diagnosis_is_asked(const struct request *);
 bool diagnosis_is_only_member(struct str body);
 
-/* diagnosis_route - makes such a request REQUEST_URGENT, and one of no stream, while the stream's disk hangs. */
+/* diagnosis_route - if the request asks for a diagnosis and its stream's disk hangs, detaches it
+ * from the stream and marks it REQUEST_URGENT, so that it does not wait for that disk. */
 void diagnosis_route(struct request *);
 
-/* diagnosis_stand_by - this server does not lead, and answers later if it finds that nobody does.  -1. */
+/* diagnosis_stand_by - on a server that is not the leader: keeps the call, and replies later if it
+ * finds that there is no leader.  member: this server is in the group.  Returns -1. */
 int diagnosis_stand_by(struct api_call *, bool member);
 
-void diagnosis_write_error(const struct api_call *); /* the member "natsd", if it is asked for and explains call->why */
+/* diagnosis_write_error - adds the JSON member "natsd" to an error reply, if the client asked for a
+ * diagnosis and there is one for call->why. */
+void diagnosis_write_error(const struct api_call *);
 
 /* ---- loaded.c ---- */
 
-/* loaded_awaits_count - after a change: true if the request has yielded until the consumer's num_pending is known.
- * loaded_reply_consumer - the reply to a creation or update that has yielded so. */
+/* loaded_awaits_count - called after a consumer is created or updated.  Returns true if the request
+ * is suspended until the consumer's num_pending has been counted.
+ * loaded_reply_consumer - writes the reply when such a request resumes. */
 bool loaded_awaits_count(struct api_call *, struct js_consumer *);
 int loaded_reply_consumer(struct api_call *);
 
 /* ---- meta.c ---- */
 
-/* Of the call's stream or, if one is named, of that consumer.
- * call_assignment - the latest.  NULL: it is missing or, if that matters, unsupported: call->why. */
+/* call_asset - the catalogue entry of the call's stream or, unless `consumer` is empty, of that
+ * consumer.
+ * call_assignment - the latest assignment of that entry.  Returns NULL and sets call->why if there
+ * is none or, with `supported`, if this server does not support its settings. */
 struct asset *call_asset(const struct api_call *, struct str consumer);
 const struct assignment *call_assignment(struct api_call *, struct str consumer, bool supported);
 
-/* propose_for - an enum op for the meta log.  The asset's leader answers the call.  0. */
+/* propose_for - proposes the assignment to the meta log as `op` (an enum op).  The leader of the
+ * stream or consumer replies to the call after the commit.  Returns 0. */
 int propose_for(struct api_call *, unsigned op, struct assignment *);
 
-/* For the table in meta.c. */
+/* The meta leader's implementation of struct directory; meta.c has the table. */
 int meta_create_stream(struct api_call *, struct stream_config **);
 int meta_restore_stream(struct api_call *, struct stream_config **, struct str resume);
 int meta_update_stream(struct api_call *, struct stream_config **);

@@ -18,7 +18,8 @@ static const struct json_field fields[] = { ALWAYS(named, STR, server), ALWAYS(n
 	ALWAYS(named, STR, stream) };
 static const struct json_record record = JSON_RECORD("OrphanDeleteRequest", fields);
 
-/* Only a server that is current with the meta log can tell. */
+/* Refuses the call unless this server has caught up with the meta log: before that it cannot tell
+ * which streams are orphans. */
 static int
 check_current(struct api_call *c)
 {
@@ -54,7 +55,9 @@ write_orphans(struct json_out *j, const struct jetstream *js)
 int
 api_orphan_list(struct api_call *c)
 {
-	if (!(c->js->cluster->meta.status.state & GROUP_DIVERGED) && check_current(c) != 0) /* else by its own catalogue */
+	/* A server whose meta log has diverged cannot catch up, so it lists by its own
+	 * catalogue. */
+	if (!(c->js->cluster->meta.status.state & GROUP_DIVERGED) && check_current(c) != 0)
 		return (-1);
 	json_kstr(c->j, "server", js_server_name(c->js));
 	json_key(c->j, "orphans");

@@ -15,11 +15,12 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/serve/repeats.h"
 
-#define RECOVERY_NS (2 * NS_PER_S) /* for which requests wait after a start */
-#define ACCOUNT_NS  NS_PER_S	   /* likewise for the JWT of their account */
+/* How long a request may wait for this server to recover or to take up a leadership. */
+#define RECOVERY_NS (2 * NS_PER_S)
+#define ACCOUNT_NS  NS_PER_S /* How long a request may wait for the JWT of its account. */
 #define NEW_GROUP_NS (10 * NS_PER_S)
 
-/* ---- whose request it is ---- */
+/* ---- the client and account of a request ---- */
 
 static struct json_value
 client_of(const struct request *rq)
@@ -71,15 +72,17 @@ cluster_client(const struct request *rq)
 	return (client.kind == JSON_OBJECT ? client.text : rq->msg.tail.client);
 }
 
-/* The others may already name this server as the leader.  If a request has no time of arrival, only the order of reading
- * shows that it may be older than an election, so it must not wait for one. */
+/* Whether this server leads the group, or may have won an election that it has not yet read from
+ * natsd-raft.  The second case does not count for a request without an arrival time: after waiting,
+ * it could no longer be recognised as older than the election. */
 static bool
 may_lead(const struct request *rq, const struct group *g)
 {
 	return (group_is_elected(g) || (g->id != 0 && !rq->untimed && groups_lack_election(rq->js)));
 }
 
-/* In operator mode the meta leader may never have seen the account. */
+/* Lets a request of an unknown account wait while the account's JWT is fetched.  In operator mode
+ * the meta leader may never have seen the account. */
 void
 cluster_take_unknown(struct request *rq)
 {
@@ -103,14 +106,15 @@ stay_silent(struct api_call *c)
 	return (-1);
 }
 
-/* No other server answers for a group that this one leads.  g may be NULL. */
+/* Ends a call that cannot be served now.  If this server may lead `g` (which may be NULL) it sends
+ * an error, because no other server will reply. */
 static int
 give_up(struct api_call *c, const struct group *g)
 {
 	return (g != NULL && may_lead(c->rq, g) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) : stay_silent(c));
 }
 
-/* false: it has waited long enough. */
+/* Postpones the request.  Returns false once it has waited for RECOVERY_NS. */
 static bool
 defer(struct request *rq)
 {
@@ -125,7 +129,7 @@ wait_a_moment(struct api_call *c, const struct group *g)
 	return (defer(c->rq) ? stay_silent(c) : give_up(c, g));
 }
 
-/* A read does no harm if it runs twice. */
+/* Whether the request modifies state, and so must not run on two successive leaders. */
 static bool
 is_change(const struct request *rq)
 {
@@ -143,8 +147,9 @@ was_sent_before(const struct request *rq, int64_t time)
 
 enum addressee { FOR_THIS_LEADER, FOR_PREDECESSOR, FOR_EITHER };
 
-/* A change belongs to the server that led when it was sent.  Only natsd tells that time; a route tells a bound.
- * r NULL: it is for the meta leader. */
+/* Decides which leader a modifying request is for: the one that led when it was sent.  Only a natsd
+ * stamps requests with that time; without a stamp the order on the route may leave it open
+ * (FOR_EITHER).  `r` is NULL for a request to the meta leader. */
 static enum addressee
 addressee_of(const struct request *rq, const struct replica *r)
 {
@@ -168,7 +173,8 @@ majority_has_shut_down(const struct group *g)
 	return (running < g->status.quorum && g->peer_count >= g->status.size);
 }
 
-/* Otherwise a deposed leader could refuse a change that its successor then runs. */
+/* Without a majority's confirmation, a deposed leader could refuse a request that its successor
+ * then executes. */
 void
 cluster_confirm_refusal(struct api_call *c)
 {
@@ -178,7 +184,8 @@ cluster_confirm_refusal(struct api_call *c)
 	c->rq->gate = &c->authority->gate;
 }
 
-/* The client of a change that may be for either leader may have heard of this one, and then no other server replies. */
+/* Returns 0 if the request is for the present leader, and ignores one for its predecessor.  If that
+ * is uncertain the client gets an error, since perhaps no other server replies. */
 static int
 screen_stale(struct api_call *c, const struct replica *r)
 {
@@ -191,8 +198,9 @@ screen_stale(struct api_call *c, const struct replica *r)
 }
 
 /*
- * This server knows no leader of the group, but the request may have reached one.  If the client's own server is a
- * member, that one can tell.  The delay lets a leader's reply come first.
+ * Refuses a call because this server knows no leader of the group.  If the client's own server is a
+ * reachable member, the refusal is left to that server.  The refusal is delayed so that, if there
+ * is a leader after all, its reply comes first.
  */
 static int
 refuse_leaderless(struct api_call *c, const struct group *g)
@@ -205,7 +213,7 @@ refuse_leaderless(struct api_call *c, const struct group *g)
 	return (refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL));
 }
 
-/* Returns 0 if this server is the meta leader to which the request belongs, and is in office. */
+/* Returns 0 if this server is the meta leader that the request is for, and is ready to serve. */
 static int
 check_meta_leader(struct api_call *c)
 {
@@ -233,7 +241,8 @@ as_meta_leader(struct api_call *c, bool placing)
 	return ((c->rq->kind & REQUEST_LISTS) ? meta_await_list(c) : 0);
 }
 
-/* An asset whose creation is in flight may already exist on its hosts. */
+/* The meta leader replies "not found".  If the creation of the stream or consumer is in flight, the
+ * reply is delayed, because a host may already have it and should reply first. */
 static int
 refuse_missing(struct api_call *c, const struct asset *a)
 {
@@ -304,7 +313,8 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 	return (0);
 }
 
-/* Mirrors and sources read a stream with limits through a consumer that only its leader knows. */
+/* Whether the call creates a direct consumer.  Mirrors and sources read a stream with limits
+ * retention through such a consumer, which only the stream's leader knows. */
 static bool
 is_direct_consumer(const struct api_call *c)
 {
@@ -316,7 +326,8 @@ is_direct_consumer(const struct api_call *c)
 	return (as != NULL && as->stream_config != NULL && as->stream_config->retention == RETENTION_LIMITS);
 }
 
-/* The meta leader refuses the name if the server that took the first chunks is away. */
+/* A request that resumes a restore is handled by the server that received the first chunks.  All
+ * others go to the meta leader, which also refuses a resumption if that server is unreachable. */
 static int
 as_restore_placer(struct api_call *c)
 {
@@ -347,7 +358,7 @@ responsible_asset(const struct api_call *c, enum responder responder)
 	return (a == NULL || a->applied == NULL ? NULL : a);
 }
 
-/* NULL: this server is no member. */
+/* The Raft group whose leader answers the call; NULL if this server is not a member. */
 static const struct group *
 responsible_group(const struct api_call *c, enum responder responder)
 {
