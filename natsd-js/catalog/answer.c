@@ -57,7 +57,8 @@ answers_send_deletions(struct asset *a)
 			    api_succeed, NULL);
 }
 
-/* For take_failure() in cluster/leader.c. */
+/* Writes which server refuses which assignment.  The meta leader reads this in take_failure() of
+ * cluster/leader.c. */
 static void
 write_refuser(struct json_out *j, const struct asset *a, bool leads)
 {

@@ -1,6 +1,8 @@
 /*
- * catalog - what this server knows of the cluster, as data: its streams and consumers ("assets") with their
- * assignments.  It is kept in memory, and rebuilt from the meta log at each start.
+ * catalog - the cluster's streams and consumers ("assets"), each with its assignment: its
+ * configuration and the servers that host it.  An asset is "unsettled" until the local copy matches
+ * the assignment.  The catalogue is kept in memory, and rebuilt at each start from the meta log,
+ * the Raft log that all servers share.
  *
  *	assignment.h	one assignment; assignment_tally.h: sums and indexes over all
  *	location.h	where the consumers of a stream are
@@ -21,26 +23,34 @@
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
 #define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."
-#define NEW_ASSET_NS	    (5 * NS_PER_S) /* in which the refusals of its hosts take a creation back */
-#define LAG_REPORT_NS	    NS_PER_S /* between two reports of an unfit copy */
+/* For this long after its creation, a stream is removed again if its hosts refuse it. */
+#define NEW_ASSET_NS	    (5 * NS_PER_S)
+/* Interval at which an unhealthy copy of a stream reports its state to the other servers. */
+#define LAG_REPORT_NS	    NS_PER_S
 
-struct catalog { /* the assets of one account */
+struct catalog { /* the streams and consumers of one account */
 	struct str name;
 	struct name_list streams;
-	struct name_list listed; /* those that are applied */
-	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
-	bool changed;		 /* its account has: all its assets have to be unsettled ... */
-	struct name_walk *unsettling; /* ... as far as this walk has come */
+	/* The streams that API lists show: those with a committed assignment. */
+	struct name_list listed;
+	/* Number of this meta leader's last proposal for a stream here; list requests wait for its
+	 * commit. */
+	uint64_t listed_after;
+	/* The account has changed, so all its streams and consumers must be compared with their
+	 * assignments again. */
+	bool changed;
+	/* How far the streams have been queued for comparison since `changed` was set. */
+	struct name_walk *unsettling;
 	SLIST_ENTRY(catalog) link;
-	/* Kept by assignment_tally.h. */
+	/* Totals and indexes, maintained by assignment_tally.c. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
-	struct filter_tree subjectless; /* the other streams, by their names */
-	struct filter_tree mirrors; /* by the name of their origin */
-	struct filter_tree dead_letters; /* consumers, by the subject of those */
+	struct filter_tree subjectless;	 /* streams without subjects, by name */
+	struct filter_tree mirrors;	 /* mirror streams, by the name of their origin */
+	struct filter_tree dead_letters; /* consumers, by their dead letter subject */
 };
 
-struct inquiry { /* whether a deliver subject has a subscriber */
+struct inquiry { /* A pending check whether a push consumer's deliver subject has a subscriber. */
 	struct watch watch;
 	bool interest;
 	struct arena memory;
@@ -49,125 +59,180 @@ struct inquiry { /* whether a deliver subject has a subscriber */
 struct asset {
 	struct cluster *cluster;
 	struct catalog *catalog;
-	struct asset *parent; /* of a consumer: its stream */
+	struct asset *parent; /* a consumer's stream; NULL for a stream */
 	struct str name;
 	struct name_list consumers;
-	struct name_list listed; /* those that are applied, but the direct ones */
-	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
+	/* The consumers that API lists show: those with a committed assignment, except direct
+	 * ones. */
+	struct name_list listed;
+	/* Number of this meta leader's last proposal for a consumer of this stream; list requests
+	 * wait for its commit. */
+	uint64_t listed_after;
 	uint32_t applied_consumers;
-	uint32_t public_consumers;  /* kept by assignment_tally.h: all but those of mirrors and sources ... */
-	struct filter_tree filters; /* ... and, in a work queue, their filters */
-	struct id_table hosted;	    /* likewise: the tallies of all its consumers, by server */
-	uint32_t extended_consumers; /* likewise: those with a setting that consumer_natsd_only() names */
-	struct locations locations;  /* likewise: of its consumers, by their latest assignments */
+	/* Number of consumers, without those of mirrors and sources.  assignment_tally.c maintains
+	 * this and the next four members. */
+	uint32_t public_consumers;
+	struct filter_tree filters; /* in a work queue, the filters of the public consumers */
+	struct id_table hosted;	    /* totals of the stream's consumers, by hosting server */
+	/* Number of consumers with a setting that only natsd supports (consumer_natsd_only). */
+	uint32_t extended_consumers;
+	/* Which servers host the stream's consumers, by their latest assignments. */
+	struct locations locations;
 	struct locations applied_locations;
-	struct location *applied_location; /* of a consumer: among those of its stream */
+	/* A consumer's entry in its stream's `applied_locations`. */
+	struct location *applied_location;
 	struct visit visits[VISIT_KINDS];
 
-	uint64_t proposal;	     /* number of this meta leader's last one for it */
-	uint64_t removal;	     /* likewise of the last one that removes the stream, and so its consumers */
-	struct assignment *proposed; /* while that is in flight; NULL: a removal */
-	struct assignment *applied;  /* NULL: it does not exist */
-	uint64_t index;		     /* in the meta log, of its last change */
-	uint64_t consumers_index;    /* likewise, of the last change of one of its consumers */
+	uint64_t proposal; /* number of this meta leader's last proposal for this asset */
+	/* Number of the last proposal that removes this stream, and with it its consumers. */
+	uint64_t removal;
+	/* The assignment in the proposal that is in flight; NULL if that is a removal. */
+	struct assignment *proposed;
+	/* The committed assignment; NULL if the asset does not exist. */
+	struct assignment *applied;
+	uint64_t index;		  /* meta log index of the asset's last change */
+	uint64_t consumers_index; /* meta log index of the last change of any of its consumers */
 	int64_t changed_at;
 	struct share share;
-	unsigned expiries; /* requests for its deletion that this server has sent */
-	int64_t retry_at;  /* this server could not host it, and tries again then; 0: it could */
-	struct fitness_report *reports; /* PEERS_MAX, on the unfit copies of the stream; NULL: there never was one */
+	unsigned expiries; /* how often this server has asked for the asset's deletion */
+	/* When this server tries again to host the asset after a failure; 0 if there was no
+	 * failure. */
+	int64_t retry_at;
+	/* PEERS_MAX slots for the reports of unhealthy copies of the stream; NULL until the first
+	 * report. */
+	struct fitness_report *reports;
 
-	/* Of the meta leader. */
-	struct peers refusers;	/* servers that cannot host it ... */
-	uint64_t refused_index; /* ... as that entry of the meta log asks */
-	int64_t hosted_creation; /* `created` of the assignment that one of them had hosted before its refusal */
-	struct inquiry *inquiry; /* for an update of a push consumer; NULL: none waits */
+	/* Used only on the meta leader. */
+	struct peers refusers;	/* servers that have reported that they cannot host the asset */
+	uint64_t refused_index; /* meta log index of the assignment that `refusers` refused */
+	/* Creation time of an assignment that a refusing server had hosted earlier.  That stream
+	 * may hold messages, so refusals do not remove it. */
+	int64_t hosted_creation;
+	/* The subscriber check that an update of a push consumer waits for; may be NULL. */
+	struct inquiry *inquiry;
 
-	bool unsettled; /* this server has yet to follow the change ... */
-	bool with_consumers; /* ... and to unsettle the consumers first ... */
-	struct name_walk *unsettling; /* ... as far as this walk has come */
-	bool created;	/* by an entry that was committed while this process ran */
-	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
-	bool was_evacuated; /* from this server before its start, and its assignment still excludes it */
-	bool restoring; /* this process has begun to receive its backup */
-	bool removed;	/* by an entry or a snapshot, since it was last settled */
+	bool unsettled; /* queued: the local copy has yet to be matched to the assignment */
+	/* The stream's consumers are to be queued as unsettled too, before the stream is
+	 * handled. */
+	bool with_consumers;
+	struct name_walk *unsettling; /* how far the consumers have been queued as unsettled */
+	/* The asset is new: the entry that created it was committed while this process ran. */
+	bool created;
+	/* The asset was created after the end of the intact meta log that this server started with,
+	 * so this server cannot have been in its Raft group before. */
+	bool unseen;
+	/* The asset was moved off this server before the server started, and its assignment still
+	 * excludes this server. */
+	bool was_evacuated;
+	bool restoring; /* this process has begun to receive the stream's backup */
+	/* The meta log has removed the asset, and this server has yet to act on the removal. */
+	bool removed;
 	TAILQ_ENTRY(asset) link;
 	STAILQ_HEAD(, answer) answers;
 };
 
 struct cluster {
 	struct jetstream *js;
-	struct control *control; /* cluster/cluster.h */
+	struct control *control; /* private state of natsd-js/cluster/; see cluster.h */
 	uint64_t self;
 	int64_t started_at, started_wall;
 	struct groups groups;
 	struct calls calls;
 	struct endpoint *endpoints;
-	uint64_t catchup_bytes;	   /* unacknowledged, of all streams */
-	struct buf text, unpacked; /* a message on its way out; one on its way in */
+	/* Bytes sent to followers that are catching up and not yet acknowledged, over all
+	 * streams. */
+	uint64_t catchup_bytes;
+	/* Scratch buffers: to encode an outgoing message, and to decompress an incoming one. */
+	struct buf text, unpacked;
 
 	struct group meta;
-	uint64_t meta_index; /* of the item that was applied last */
-	bool recovered;	     /* the log is applied up to its commit index at the start */
+	uint64_t meta_index; /* index of the meta log entry that was applied last */
+	/* The meta log has been replayed up to the commit index that it had when this process
+	 * started. */
+	bool recovered;
 	bool current, was_current, leading;
 	uint64_t currency; /* counts the changes of `current` */
-	bool loaded_direct_follower; /* It answers direct gets, but subscribes only once it knows that it is current. */
-	bool removed; /* from the meta group, by an operator */
-	bool is_forked; /* Its meta log contradicts the leader's, so any of its copies may be of a stream that was replaced. */
-	bool began_without_log; /* its meta log was empty at the start */
+	/* A follower of a stream that allows direct gets was loaded.  It subscribes to them only
+	 * once it has caught up with its leader. */
+	bool loaded_direct_follower;
+	bool removed; /* an operator has removed this server from the meta group */
+	/* This server's meta log contradicts the leader's, so any local copy may belong to a stream
+	 * that has been replaced. */
+	bool is_forked;
+	bool began_without_log; /* the meta log was empty when this process started */
 
 	struct name_list catalogs;
-	struct id_table tallies; /* by server */
+	struct id_table tallies; /* totals of the assigned streams and consumers, by server */
 	TAILQ_HEAD(, asset) unsettled;
-	uint32_t removals; /* among those */
+	uint32_t removals; /* number of assets whose `removed` is set */
 	SLIST_HEAD(, catalog) changed_catalogs;
 	struct timer settle_timer;
-	struct asset *first_waiting; /* it and all unsettled assets behind it were tried in vain; may be NULL */
-	uint32_t waiting_assets;     /* how many those are */
-	unsigned settle_events;	     /* what those wait for */
+	/* The first asset in `unsettled` that was tried and has to wait, as do all behind it; may
+	 * be NULL. */
+	struct asset *first_waiting;
+	uint32_t waiting_assets; /* number of assets from `first_waiting` on */
+	unsigned settle_events;	 /* the WAIT_* events that the unsettled assets wait for */
 	struct visits visits[VISIT_KINDS];
 
 	struct id_table nodes;
 	struct call survey;
-	int64_t surveyed_at;   /* when all were last asked to describe themselves */
-	int64_t unknown_since; /* when a placement began to wait for that; 0: none does */
-	bool fitness_due;      /* a copy is unfit, or has just been */
-	bool misses_meta_leader; /* although a majority of the servers is in contact */
-	bool repair_due;       /* servers have come or gone */
-	bool has_new_names;    /* which the next natsd-js would not know */
+	int64_t surveyed_at; /* when all servers were last asked for their STATSZ */
+	/* Since when the placement of an asset has waited for the servers' STATSZ; 0 if none
+	 * waits. */
+	int64_t unknown_since;
+	/* A local copy is or just was unhealthy, so the next tick calls fitness_tend for all
+	 * replicas. */
+	bool fitness_due;
+	/* No meta leader is known here, although a majority of the servers is reachable. */
+	bool misses_meta_leader;
+	/* Servers have joined or left, so the meta leader has to run repair_assets. */
+	bool repair_due;
+	/* Server names have been learned that are not yet saved for a restart of natsd-js. */
+	bool has_new_names;
 };
 
-/* asset_find - consumer empty: the stream.  NULL: it is neither applied nor proposed.
- * asset_get - the same, made if need be. */
+/* asset_find - looks up a consumer or, if `consumer` is empty, a stream.  Returns NULL if it is
+ * neither committed nor proposed.
+ * asset_get - looks up the asset that the assignment names, and creates it if it is missing. */
 struct asset *asset_find(const struct cluster *, struct str account, struct str stream,
     struct str consumer);
 struct asset *asset_get(struct cluster *, const struct assignment *);
-/* asset_apply - takes the assignment over; NULL: it is removed.  asset_unsettle - this server has to follow it again. */
+/* asset_apply - installs a committed assignment and takes ownership of it; NULL removes the asset.
+ * asset_unsettle - queues the asset, so that the local copy is matched to its assignment again. */
 void asset_apply(struct asset *, struct assignment *);
 void asset_unsettle(struct asset *);
 void asset_set_removed(struct asset *, bool);
 void asset_end_inquiry(struct asset *);
-void asset_release(struct asset *); /* frees it if nothing is left of it */
+/* asset_release - frees the asset if it no longer exists and nothing refers to it. */
+void asset_release(struct asset *);
 const struct catalog *catalog_of(const struct cluster *, struct str account); /* never NULL */
 const struct name_list *catalog_streams(const struct cluster *, struct str account);
-bool catalog_walk(const struct cluster *, struct name_walk *); /* catalogs, streams, consumers */
+/* catalog_walk - advances a walk over all catalogs (depth 1), streams (2) and consumers (3).
+ * Returns false at the end. */
+bool catalog_walk(const struct cluster *, struct name_walk *);
 void catalogs_free(struct cluster *);
 
-/* asset_latest - with the proposals in flight; NULL, also for a NULL asset: it does not exist. */
+/* asset_latest - the assignment that the asset will have once the proposals in flight are
+ * committed.  NULL if it will have none, or if the asset is NULL. */
 const struct assignment *asset_latest(const struct asset *);
 bool asset_is_in_flight(const struct asset *);
-bool asset_is_settled(const struct asset *); /* it is neither unsettled nor about to be */
+/* asset_is_settled - whether this server has acted on the asset's assignment: the asset is neither
+ * in the `unsettled` queue nor about to enter it. */
+bool asset_is_settled(const struct asset *);
 
-/* asset_replicas - how many the asset should have under that assignment of its own. */
+/* asset_replicas - the number of replicas that the given assignment of the asset asks for. */
 unsigned asset_replicas(const struct asset *, const struct assignment *);
 unsigned consumer_replicas(const struct consumer_config *, const struct stream_config *);
 
 bool asset_is_here(const struct asset *);
-bool asset_is_offline(const struct asset *); /* all its servers are */
-struct js_account *asset_account(const struct asset *); /* NULL: this server does not know it */
+bool asset_is_offline(const struct asset *); /* whether all its servers are offline */
+/* asset_account - returns NULL if this server does not know the asset's account. */
+struct js_account *asset_account(const struct asset *);
 struct str asset_info_subject(const struct asset *, char out[CALL_SUBJECT_MAX]);
 void write_asset_names(struct json_out *, const struct asset *);
 
-/* asset_abandon_restore - asks the meta leader to remove it, at most once a second.  true: it has tried often enough. */
+/* asset_abandon_restore - asks the meta leader, at most once a second, to remove a stream whose
+ * restore has failed.  Returns true after the last attempt. */
 bool asset_abandon_restore(struct asset *);
 
 /* asset_check - after each change: ends natsd-js if the asset or its stream breaks a rule of check.c.  Builds with kill
@@ -175,7 +240,8 @@ bool asset_abandon_restore(struct asset *);
 void asset_check(const struct asset *);
 void asset_require(const struct asset *, bool holds, const char *rule);
 
-/* meta_forward - a follower proposes to the meta log; nobody checks it. */
+/* meta_forward - proposes an entry to the meta log from a follower, bypassing the meta leader's
+ * checks. */
 void meta_forward(struct cluster *, enum op, const struct assignment *);
 
 #endif

@@ -7,13 +7,16 @@
 #include "common/message/server_clock.h"
 #include "natsd-js/catalog/nodes.h"
 
-#define LAGGING_ENTRIES 1000 /* a smaller lag is normal under load */
+#define LAGGING_ENTRIES 1000		  /* a smaller lag is normal under load */
 #define LAGGING_SILENCE_NS (5 * NS_PER_S) /* a leader hears from each follower every second */
-#define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */
-#define DELAY_MAX_NS (3600 * NS_PER_S) /* of a message on a route that stays connected */
+/* A server that has sent no STATSZ for this long counts as offline. */
+#define SILENCE_NS (150 * NS_PER_S)
+/* The longest plausible delay of a message on a route that stays connected. */
+#define DELAY_MAX_NS (3600 * NS_PER_S)
 #define CONTACT_NS (3 * NS_PER_S)
 #define SURVEY_NS  NS_PER_S
-#define INTRODUCTION_NS (1800 * NS_PER_MS) /* in which natsd-raft would have named a server as foreign */
+/* Time after a server appears within which natsd-raft reports if it is in another meta group. */
+#define INTRODUCTION_NS (1800 * NS_PER_MS)
 #define NODES_MAX  65536u
 
 static struct node *
@@ -56,7 +59,8 @@ nodes_mark_foreign(struct cluster *cl, uint64_t id, bool by_leader)
 	if (n == NULL)
 		return;
 	n->foreign = true;
-	if (by_leader && (group_peer(&cl->meta, id)->state & PEER_MEMBER)) /* one that joins later is served at once */
+	/* Only for a present member: a server that joins our meta group later is served at once. */
+	if (by_leader && (group_peer(&cl->meta, id)->state & PEER_MEMBER))
 		n->claimed_until = cl->js->now + CONTACT_NS;
 }
 
@@ -71,7 +75,8 @@ nodes_clear_foreign(struct cluster *cl)
 	}
 }
 
-/* The mark outlasts an outage of that meta group, but not the server's joining this one, or its running without JetStream. */
+/* A server that is marked `foreign` stays so while its own meta group is down.  The mark is ignored
+ * once the server joins our meta group or runs without JetStream. */
 enum allegiance
 node_allegiance(struct cluster *cl, uint64_t id)
 {
@@ -88,7 +93,7 @@ node_allegiance(struct cluster *cl, uint64_t id)
 
 /* ---- events ---- */
 
-/* NULL: the event is malformed, or from another domain. */
+/* The server that sent an event; NULL if the event is malformed or from another domain. */
 static struct node *
 sender_of(struct cluster *cl, struct json_value server, struct arena *memory)
 {
@@ -100,7 +105,8 @@ sender_of(struct cluster *cl, struct json_value server, struct arena *memory)
 	return (node_get(cl, peer_of_name(name)));
 }
 
-/* A server in lame duck mode still answers requests; only its next start brings it back. */
+/* Updates a node from its STATSZ event.  A server in lame duck mode still sends these, so `left` is
+ * cleared only by a new server id, that is after a restart. */
 static void
 describe(struct node *n, struct json_value server, struct json_value js)
 {
@@ -157,8 +163,9 @@ take_statsz(struct request *rq, void *cluster)
 		return;
 	cl->repair_due |= !n->described && pick_bool(server, "jetstream");
 	cl->has_new_names |= n->name.n == 0;
+	/* Requests may be waiting for node_allegiance to decide about this server. */
 	if (n->heard_at == 0)
-		js_signal(cl->js, WAIT_PEER); /* its allegiance may be clear now */
+		js_signal(cl->js, WAIT_PEER);
 	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
 	n->heard_at = cl->js->now;
 	track_literal_purges(cl);
@@ -202,7 +209,8 @@ nodes_take_offsets(struct cluster *cl, struct str list)
 	}
 }
 
-/* After a restart of either server the offset is wrong by years, until the next pulses. */
+/* After a restart of either server the clock offset is wrong by years until natsd-raft measures it
+ * again, so an implausibly old result counts as unknown. */
 int64_t
 node_local_time(const struct cluster *cl, uint64_t id, int64_t reading)
 {
@@ -211,7 +219,7 @@ node_local_time(const struct cluster *cl, uint64_t id, int64_t reading)
 	return (at > cl->js->now - DELAY_MAX_NS ? at : INT64_MAX);
 }
 
-/* ---- asking ---- */
+/* ---- asking the servers for their STATSZ ---- */
 
 void
 nodes_start(struct cluster *cl)
@@ -233,7 +241,7 @@ nodes_survey(struct cluster *cl)
 	call_send(&cl->survey, STR("$SYS.REQ.SERVER.PING"), 0, STR_NONE);
 }
 
-/* A member that answers in the meta group, and has not described itself since its start. */
+/* Whether the limits and usage of any live member of the meta group are still unknown. */
 static bool
 has_strangers(const struct cluster *cl)
 {
@@ -264,7 +272,8 @@ nodes_are_known(struct cluster *cl)
 		cl->unknown_since = cl->js->now;
 		nodes_survey(cl);
 	}
-	/* After a natsd-js that hung, our own front leaves JetStream out of its reports for a while. */
+	/* Stop waiting for other servers after SURVEY_NS, but not for this one: after natsd-js has
+	 * hung, the front omits JetStream from its STATSZ for a while. */
 	return (node_of(cl, cl->self)->described && cl->js->now - cl->unknown_since > SURVEY_NS);
 }
 
@@ -309,7 +318,7 @@ nodes_free(struct cluster *cl)
 	id_table_free(&cl->nodes);
 }
 
-/* ---- questions ---- */
+/* ---- queries about a server ---- */
 
 bool
 node_is_online(const struct cluster *cl, uint64_t id)
@@ -414,7 +423,8 @@ nodes_write_names(struct json_out *j, const struct cluster *cl, struct peers set
 	json_array_end(j);
 }
 
-/* natsd-raft reports contacts once a second, which may not have happened yet. */
+/* Nanoseconds since the peer was last heard; 0 if never.  natsd-raft reports contacts only once a
+ * second, so a live peer without a report counts from this process's start. */
 static int64_t
 silence_of(const struct cluster *cl, const struct group_peer *p)
 {

@@ -15,22 +15,32 @@ struct node {
 	bool described; /* its limits and usage are known */
 	bool dated;	/* a nats-server before 2.15, which refuses snapshots with sources */
 	bool plain;	/* it ignores natsd's consumer settings (support.h) */
-	bool ignores_offers; /* as meta leader it needs a restored consumer's state (cluster/adopt.c) */
-	bool cannot_reconcile; /* as a stream's leader (replica/reconcile.h) */
-	bool cannot_learn;     /* it fetches a stream's messages only as a member */
-	bool purges_literally; /* see LITERAL_HEADER (stream/headers.h) */
-	bool foreign; /* a meta group of another history has named it as a member */
-	bool left;	/* it has announced its shutdown, or lame duck mode */
-	bool stopped;	/* the former */
+	/* As meta leader, the server ignores offer_consumer (cluster/adopt.c), and must be sent a
+	 * restored consumer's whole state. */
+	bool ignores_offers;
+	/* As a stream's leader, the server cannot send its message ids and removed sequences to a
+	 * follower (replica/reconcile.h). */
+	bool cannot_reconcile;
+	/* The server cannot fetch a stream's messages as a non-voting learner, only as a full
+	 * member. */
+	bool cannot_learn;
+	bool purges_literally; /* the server understands LITERAL_HEADER (stream/headers.h) */
+	bool foreign;	       /* a separately founded meta group lists the server as a member */
+	bool left;	       /* it has announced its shutdown, or lame duck mode */
+	bool stopped;	       /* it has announced its shutdown, not just lame duck mode */
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t met_at;
-	int64_t claimed_until; /* by the leader of another history, which counts even if it is a member here too */
-	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
-	int64_t clock_offset;	      /* see server_clock.h */
+	/* Until this time the server counts as foreign although it is in our meta group, because
+	 * the leader of a separately founded one lists it too. */
+	int64_t claimed_until;
+	/* When the server's last STATSZ arrived, and its last message to natsd-raft. */
+	int64_t heard_at, contact_at;
+	int64_t clock_offset; /* ns by which our clock is ahead of the server's (server_clock.h) */
 };
 
 void nodes_start(struct cluster *);
-void nodes_add_name(struct cluster *, struct str); /* of a server that has not described itself */
+/* nodes_add_name - records the name of a server that has not sent a STATSZ event yet. */
+void nodes_add_name(struct cluster *, struct str);
 void nodes_survey(struct cluster *);
 void nodes_tick(struct cluster *);
 void nodes_take_contacts(struct cluster *, struct str);
@@ -39,15 +49,26 @@ void nodes_mark_foreign(struct cluster *, uint64_t id, bool by_leader);
 void nodes_clear_foreign(struct cluster *);
 void nodes_free(struct cluster *);
 
-const struct node *node_of(const struct cluster *, uint64_t id); /* never NULL; unknown: no name */
+/* node_of - never returns NULL: an unknown id gives an empty node without a name. */
+const struct node *node_of(const struct cluster *, uint64_t id);
 bool node_is_online(const struct cluster *, uint64_t id);
-bool node_is_in_contact(const struct cluster *, uint64_t id); /* and was heard in the last seconds */
-bool node_is_leaving(const struct cluster *, uint64_t id); /* it is in lame duck mode, and so not online */
-bool node_may_be_running(const struct cluster *, uint64_t id); /* for the meta leader: also in lame duck mode */
-bool nodes_read_sources(const struct cluster *);	      /* none is known to be dated */
+/* node_is_in_contact - whether the server is online and natsd-raft has heard from it in the last
+ * seconds. */
+bool node_is_in_contact(const struct cluster *, uint64_t id);
+/* node_is_leaving - whether the server is in lame duck mode, in which it does not count as
+ * online. */
+bool node_is_leaving(const struct cluster *, uint64_t id);
+/* node_may_be_running - for the meta leader: whether the server is reachable and has not shut down.
+ * Also true in lame duck mode. */
+bool node_may_be_running(const struct cluster *, uint64_t id);
+/* nodes_read_sources - whether stream snapshots may carry source positions: no server is known to
+ * be a nats-server before 2.15. */
+bool nodes_read_sources(const struct cluster *);
 struct str cluster_name(const struct cluster *);
 
-/* node_allegiance - which meta group serves that server's clients.  It is open for a moment after a server has appeared that is no member, unless that has no JetStream. */
+/* node_allegiance - whether that server's clients are served by our meta group or by a separately
+ * founded one.  ALLEGIANCE_OPEN means not known yet: a non-member that may run JetStream has only
+ * just appeared. */
 enum allegiance { ALLEGIANCE_OURS, ALLEGIANCE_OPEN, ALLEGIANCE_FOREIGN };
 enum allegiance node_allegiance(struct cluster *, uint64_t id);
 
@@ -55,17 +76,23 @@ enum allegiance node_allegiance(struct cluster *, uint64_t id);
  * In the future if that is not known. */
 int64_t node_local_time(const struct cluster *, uint64_t id, int64_t reading);
 
-/* node_tag - its first tag that equals `text` or, with prefix, begins with it; empty: none. */
+/* node_tag - the server's first tag that equals `text` or, with `prefix`, begins with it, ignoring
+ * case.  Empty if there is none. */
 struct str node_tag(const struct node *, struct str text, bool prefix);
 
-/* nodes_are_known - enough to place an asset.  If not they are asked, and soon count as known. */
+/* nodes_are_known - whether enough is known about the servers to place a stream or consumer.  If
+ * not, asks them for their STATSZ, and stops waiting for them after a second. */
 bool nodes_are_known(struct cluster *);
 
-void nodes_sort(const struct cluster *, uint64_t *ids, unsigned n); /* by name */
-void nodes_write_names(struct json_out *, const struct cluster *, struct peers); /* "replicas" */
-void node_write_name(struct json_out *, const struct cluster *, uint64_t id); /* "name" */
+/* nodes_sort - sorts the ids by server name. */
+void nodes_sort(const struct cluster *, uint64_t *ids, unsigned n);
+/* nodes_write_names - writes the JSON member "replicas", which lists these servers. */
+void nodes_write_names(struct json_out *, const struct cluster *, struct peers);
+/* node_write_name - writes the server's name as the JSON member "name". */
+void node_write_name(struct json_out *, const struct cluster *, uint64_t id);
 
-/* node_lags - this server leads the group, and finds that member silent or far behind.  copy_lag: 0, or in place of the log's. */
+/* node_lags - whether this server leads the group and finds that member silent or far behind.  A
+ * nonzero `copy_lag`, in messages, is used instead of the member's lag in the Raft log. */
 bool node_lags(const struct group *, uint64_t id, uint64_t copy_lag);
 void node_write_replica(struct json_out *, const struct group *, uint64_t id, uint64_t copy_lag);
 
