@@ -31,7 +31,8 @@ enum pass_kind {
 	PASS_USAGE, PASS_RETRY, PASS_CENSUS, PASS_RETURN, PASS_LEAVE, PASS_KINDS
 };
 
-struct pass_ops { /* one of the first four is set */
+/* Callbacks of a pass over many objects (pass_begin).  Exactly one of the first four is set. */
+struct pass_ops {
 	void (*account)(struct js_account *);
 	void (*asset)(struct asset *);
 	void (*replica)(struct replica *);
@@ -48,105 +49,143 @@ struct pass {
 };
 
 struct foreign {
-	int64_t since, heard_at; /* its meta leader; 0: never */
-	uint64_t leader;	 /* 0 until it is logged */
-	bool was_observer;	 /* before it met that group */
-	uint64_t vacant_index;	 /* of the last GROUP_VACANT ... */
-	uint32_t vacant_life;	 /* ... and the natsd-raft that got it */
+	/* When the separately founded cluster was first and last reported; 0 if never. */
+	int64_t since, heard_at;
+	/* The other cluster's meta leader, or else one of its servers; 0 until the conflict is
+	 * logged. */
+	uint64_t leader;
+	/* This server was an observer of its own meta group before it met the other cluster. */
+	bool was_observer;
+	/* Meta log index at which natsd-raft was last told that there are no streams
+	 * (GROUP_VACANT). */
+	uint64_t vacant_index;
+	uint32_t vacant_life; /* the life of natsd-raft that got the last GROUP_VACANT */
 };
 
-/* The state of this folder. */
+/* The part of the cluster's state that belongs to the code in natsd-js/cluster/. */
 struct control {
 	struct cluster *cluster;
 	uint64_t replay_end; /* the meta log's commit index at the start; UINT64_MAX: not known yet */
-	uint64_t intact_end; /* the last index then; UINT64_MAX: entries or votes may have been lost */
-	uint64_t history_end; /* an earlier run may have applied the entries up to here; UINT64_MAX: it refetches a lost log */
-	struct log_position unanswered_from; /* where the last process stopped; index UINT64_MAX: not known */
+	/* The meta log's last index at the start; UINT64_MAX if entries or votes may have been
+	 * lost. */
+	uint64_t intact_end;
+	/* An earlier run of the server may have applied the meta log up to this index.  UINT64_MAX
+	 * if a lost log is being fetched again. */
+	uint64_t history_end;
+	/* Where the previous natsd-js stopped applying the meta log; requests in later items have
+	 * had no reply.  The index is UINT64_MAX if this is not known. */
+	struct log_position unanswered_from;
 	uint64_t logged_leader;
 	char *meta_failure;
-	bool has_lost_log; /* so the catalogue may have assets that the present one never had */
-	bool has_retries; /* an asset has `retry_at` */
+	/* The meta log was lost while this process ran, so the catalogue may have assets that the
+	 * present log never had. */
+	bool has_lost_log;
+	bool has_retries; /* some asset could not be hosted, and has `retry_at` set */
 	struct tombstones tombstones;
 	struct foreign foreign;
 	int64_t orphans_at; /* when orphans_review is due */
-	bool has_returned; /* an asset has `was_evacuated` */
-	int64_t leaves_by; /* at a shutdown: until then it waits for requests on their way; else 0 */
-	bool has_tied_streams; /* the meta log is lost, and streams of accounts that are not served may lack the mark for that */
+	bool has_returned;  /* some asset has `was_evacuated` set; see repair_offer_return */
+	/* During a shutdown, the deadline for requests that are still on their way; otherwise 0. */
+	int64_t leaves_by;
+	/* The meta log was lost, and some streams that are not loaded have yet to be marked on disk
+	 * as having lost it (replica_untie_stored). */
+	bool has_tied_streams;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
-	bool strays_await_stream; /* which is busy: they are registered when it is settled */
+	/* Consumers without an assignment could not be registered yet, because their stream was
+	 * busy. */
+	bool strays_await_stream;
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
-	uint64_t store_faults; /* as of the last tick */
-	bool repeats_usage, usage_is_due; /* unchanged figures are published by this pass; by the next */
-	struct buf kept_logs;		  /* names, while the others are looked for */
+	uint64_t store_faults; /* the number of faults of the file stores at the last tick */
+	/* Whether the running pass, and the next one, publish even the account usage that has not
+	 * changed. */
+	bool repeats_usage, usage_is_due;
+	struct buf kept_logs; /* names of the Raft logs that host_prune_groups must not delete */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
-	struct { /* the requests for a diagnosis that joined those in the current second */
+	struct { /* Limits the bytes of requests that diagnosis_stand_by keeps in each second. */
 		int64_t until;
 		size_t bytes;
 	} stood_by;
-	struct { /* the one that is about to be forwarded */
-		struct js_account *account; /* NULL: none is */
+	/* A delivery that permissions denied, about to be reported to the consumer's leader. */
+	struct {
+		struct js_account *account; /* NULL: no denial is pending */
 		struct buf reply;
 		struct timer timer;
 	} denial;
-	struct { /* see switched.c */
+	/* The check that the streams of a replaced nats-server have been fetched (switched.c). */
+	struct {
 		struct name_walk walk;
 		bool is_recorded;
 	} switched;
 
-	struct {		       /* a snapshot of the meta group that is being written ... */
-		struct buf text;       /* its JSON, as far as it is written */
+	struct {		 /* the snapshot of the meta group that is being written */
+		struct buf text; /* the snapshot's JSON so far */
 		struct json_out json;
-		struct name_walk walk; /* through the catalogue */
-		bool in_stream;	       /* the object of a stream is open */
-		bool complete;	       /* the text is, and is being compressed */
+		struct name_walk walk; /* position in the catalogue */
+		bool in_stream;	       /* a stream's JSON object has yet to be closed */
+		bool complete;	       /* `text` is finished, and is being compressed */
 		struct s2_progress packed;
 	} writing;
-	struct {		/* ... or applied */
-		uint64_t index; /* 0: none is */
+	struct {		/* the snapshot of the meta group that is being applied */
+		uint64_t index; /* the snapshot's log index; 0: none is being applied */
 		struct meta_listing listing;
-		struct asset *stream; /* whose consumers are next */
-		struct asset *ending; /* a stream that is removed first ... */
-		struct assignment *successor; /* ... and then gets this one; may be NULL */
+		struct asset *stream; /* the stream whose consumers are read next */
+		struct asset *ending; /* an asset that is being removed before reading goes on */
+		/* The assignment that `ending` gets after its removal; may be NULL. */
+		struct assignment *successor;
 		struct name_walk walk;
 	} applying;
-	bool removing;	     /* the removal of a stream is partly applied ... */
-	uint32_t removal_at; /* ... and its consumers from here on have been visited */
+	bool removing; /* the removal of a stream is partly applied, and goes on in a later turn */
+	/* During a stream's removal, its consumers from this list index on have been removed. */
+	uint32_t removal_at;
 };
 
 /* ---- cluster.c ---- */
 
-void cluster_new(struct jetstream *);	/* before the streams are loaded */
-void cluster_start(struct cluster *);	/* after that */
-void cluster_stop(struct cluster *);	/* before they are unloaded */
+void cluster_new(struct jetstream *); /* call before the streams are loaded */
+void cluster_start(struct cluster *); /* call after the streams are loaded */
+void cluster_stop(struct cluster *);  /* call before the streams are unloaded */
 void cluster_free(struct cluster *);
 
-/* cluster_owes_output - replies, deliveries or new groups are about to be ready, and only this process knows them. */
+/* cluster_owes_output - whether replies, deliveries or new Raft groups are pending that would be
+ * lost if this process ended now. */
 bool cluster_owes_output(const struct cluster *);
 
-void cluster_leave(struct cluster *); /* in each turn of a shutdown: its streams and consumers take no new requests */
-bool cluster_is_leaving(const struct cluster *); /* one of them may still owe a reply */
-void cluster_take_frame(struct cluster *, const struct frame_group *); /* from natsd-raft */
+/* cluster_leave - stops the streams and consumers from taking new requests.  Called in each turn of
+ * a shutdown. */
+void cluster_leave(struct cluster *);
+/* cluster_is_leaving - during a shutdown: whether a stream or consumer may still owe a reply. */
+bool cluster_is_leaving(const struct cluster *);
+/* cluster_take_frame - handles a frame from natsd-raft. */
+void cluster_take_frame(struct cluster *, const struct frame_group *);
 
 /* ---- meta.c ---- */
 
 void meta_open(struct cluster *);
-/* meta_judge_name - natsd-raft has said whether the stored log is of another server (IDENTITY_UNPROVEN). */
+/* meta_judge_name - handles natsd-raft's finding on whether the stored meta log was written under
+ * another server name (IDENTITY_UNPROVEN).  If it was, this server does not join the cluster. */
 void meta_judge_name(struct cluster *, bool is_foreign);
 void meta_free(struct cluster *);
 void meta_configure(struct cluster *);
-struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malformed */
-void meta_propose(struct cluster *, enum op, const struct assignment *); /* config empty: the struct */
+/* meta_unpack - decompresses into the cluster's `unpacked` buffer.  The result is empty if the
+ * input is malformed. */
+struct str meta_unpack(struct cluster *, struct str s2_stream);
+/* meta_propose - proposes an entry as the meta leader.  If the assignment's `config` text is empty,
+ * its parsed configuration is written instead. */
+void meta_propose(struct cluster *, enum op, const struct assignment *);
 bool meta_is_leaderless(const struct cluster *);
-bool meta_is_applying(const struct cluster *); /* an item in slices: nothing is hosted or answered */
+/* meta_is_applying - whether an item of the meta log is partly applied.  API requests and changes
+ * to local copies wait meanwhile. */
+bool meta_is_applying(const struct cluster *);
 
 /* ---- restart_state.c ---- */
 
 void handover_load(struct cluster *);
 void handover_save(struct cluster *, bool stops);
-/* handover_owes_reply - no earlier process has applied the next item of the meta log. */
+/* handover_owes_reply - whether this process has to reply to the request in the next item of the
+ * meta log, because no earlier natsd-js has applied that item. */
 bool handover_owes_reply(const struct cluster *);
 
 /* ---- pass.c ---- */
@@ -161,11 +200,13 @@ void pass_cancel(struct cluster *, enum pass_kind);
 
 void usage_start(struct cluster *);
 void usage_tick(struct cluster *, bool repeat);
-void usage_forget(struct js_account *, uint64_t node); /* 0: all */
-/* usage_of_others - the reservations of one tier, or with 0 of all, without that stream.  Replicas count as
- * js_account_may_reserve needs it. */
+/* usage_forget - drops the account's usage figures of that server, or with 0 of all servers. */
+void usage_forget(struct js_account *, uint64_t node);
+/* usage_of_others - what the account's streams other than `stream` reserve in one replication tier,
+ * or with 0 in all.  Replicas are counted as js_account_may_reserve expects. */
 struct account_figures usage_of_others(const struct js_account *, unsigned tier, const struct asset *stream);
-struct account_figures usage_figures(struct js_account *, unsigned tier); /* 0: all */
+/* usage_figures - the account's cluster-wide usage in one replication tier, or with 0 in all. */
+struct account_figures usage_figures(struct js_account *, unsigned tier);
 
 /* ---- report.c ---- */
 
@@ -173,29 +214,41 @@ void report_meta(struct json_out *, struct cluster *);
 void report_meta_replicas(struct json_out *, struct cluster *);
 bool report_is_orphan(const struct js_stream *);
 unsigned report_missing_replicas(const struct js_stream *);
-void report_copy(struct json_out *, const struct js_stream *); /* whether it is an orphan, or has too few replicas */
+/* report_copy - writes the JSON members that say whether the stream is an orphan or has too few
+ * replicas. */
+void report_copy(struct json_out *, const struct js_stream *);
 const char *report_meta_fault(const struct cluster *); /* NULL: healthy */
 const char *report_asset_fault(const struct asset *);
-bool report_is_joining(const struct asset *); /* its fault is only that a scaling or move fills this copy of the stream */
+/* report_is_joining - whether the asset is unhealthy only because the local copy of its stream is
+ * still being filled by a scale-up or move. */
+bool report_is_joining(const struct asset *);
 
 /* ---- denials.c ---- */
 
 void denials_start(struct cluster *);
 void denials_stop(struct cluster *);
-void denials_forward(struct cluster *, struct js_account *, struct str reply); /* of the delivery */
+/* denials_forward - tells a consumer's leader that permissions denied the delivery with this reply
+ * subject. */
+void denials_forward(struct cluster *, struct js_account *, struct str reply);
 
 /* ---- foreign.c ---- */
 
-void foreign_report_vacancy(struct cluster *); /* after the meta log was applied */
+/* foreign_report_vacancy - tells natsd-raft if the cluster has no streams.  Called after the meta
+ * log was applied. */
+void foreign_report_vacancy(struct cluster *);
 void foreign_take_report(struct cluster *, const struct frame_group *);
-void foreign_forget(struct cluster *); /* the meta log begins anew */
-struct str foreign_leader(const struct cluster *); /* its name; empty: no such cluster is connected */
+/* foreign_forget - forgets any separately founded cluster.  Called when the meta log is lost. */
+void foreign_forget(struct cluster *);
+/* foreign_leader - the name of the meta leader of a connected, separately founded cluster; empty if
+ * there is none. */
+struct str foreign_leader(const struct cluster *);
 
 /* ---- leaf_link.c ---- */
 
 void leaf_link_changed(struct jetstream *, const struct frame_account *);
 
-/* leaf_link_is_immovable - an unreplicated stream or, unless that is NULL, such a consumer of another. */
+/* leaf_link_is_immovable - whether no other server could take over the stream, because it has one
+ * replica.  With a consumer: whether that is an unreplicated consumer of a replicated stream. */
 bool leaf_link_is_immovable(const struct js_stream *, const struct js_consumer *);
 
 #endif

@@ -15,47 +15,69 @@
 struct js_stream *host_load_stream(struct js_account *, struct lane *, struct stream *);
 
 void host_settle(struct timer *);
-void host_count_consumers(struct asset *); /* of a stream, for its retention */
+/* host_count_consumers - records whether the stream has all its consumers on this server, which
+ * retention needs to know. */
+void host_count_consumers(struct asset *);
 void host_account_changed(struct js_account *);
-void host_prune_groups(struct cluster *); /* deletes the logs that nothing here refers to, once all is settled */
-void host_retry(struct cluster *); /* the assets that this server could not host, if their time has come */
+/* host_prune_groups - deletes the Raft logs that nothing here uses.  Does nothing while assignments
+ * remain to be carried out. */
+void host_prune_groups(struct cluster *);
+/* host_retry - queues the assets that this server failed to host, once their `retry_at` has
+ * come. */
+void host_retry(struct cluster *);
 void host_register_strays(struct cluster *);
 
-void switched_tend(struct cluster *); /* in each tick */
+/* switched_tend - checks in each tick whether the streams of a replaced nats-server have all been
+ * fetched. */
+void switched_tend(struct cluster *);
 
-int host_delete_orphan(struct js_stream *, struct api_failure *); /* 0; -1 */
+/* host_delete_orphan - returns 0, or -1 with the reason in the api_failure. */
+int host_delete_orphan(struct js_stream *, struct api_failure *);
 
-/* host_restore - receives the stream's backup or, if that fails, has the assignment removed.  It is
- * not called again once the stream has appeared.  host_cancel_restore - its assignment is removed. */
+/* host_restore - receives the stream's backup or, if that fails, asks for the assignment's removal.
+ * It is not called again once the stream exists.
+ * host_cancel_restore - aborts the restore because the assignment is removed. */
 enum result host_restore(struct asset *, struct js_account *);
 void host_cancel_restore(struct asset *);
 void host_restore_consumer(struct js_consumer *, const struct assignment *);
 
-/* host_is_spreading - the restored consumer lacks an assignment or replicas, which the reply has to wait for. */
+/* host_is_spreading - whether the reply to a restore still has to wait for this consumer to get its
+ * assignment or its replicas. */
 bool host_is_spreading(const struct js_consumer *);
 
-/* host_adopt - the stream becomes the asset's first copy.  false: it would differ from the others. */
+/* host_adopt - makes an existing local stream the first copy of the assigned one.  Returns false if
+ * the assignment does not allow that, as when other servers would start with different contents. */
 bool host_adopt(struct asset *, struct js_stream *);
 bool host_may_adopt(const struct asset *, const struct js_stream *);
 
 /* ---- orphans.c ---- */
 
-void orphans_untie_unserved(struct cluster *); /* while control->has_tied_streams */
-void orphans_mark_untied(struct cluster *); /* the meta log was empty at the start; see replica_is_untied */
+/* orphans_untie_unserved - records the loss of the meta log in the streams that are not loaded.  To
+ * be repeated while control->has_tied_streams is set. */
+void orphans_untie_unserved(struct cluster *);
+/* orphans_mark_untied - records in every stream that the meta log was empty at the start; see
+ * replica_is_untied. */
+void orphans_mark_untied(struct cluster *);
 
-/* orphans_review - visits all replicas, which needs a meta log that has been current.  It confirms those with an
- * assignment, and withdraws the others.  orphans_review_in - the cluster's tick does that within this time. */
+/* orphans_review - confirms each replica that has an assignment, and takes the others out of
+ * service.  The meta log must have caught up once.
+ * orphans_review_in - schedules orphans_review within `ns`. */
 void orphans_review(struct cluster *);
 void orphans_review_in(struct cluster *, int64_t ns);
 
-void orphans_suspect(struct replica *stream); /* it follows no assignment; fine if that is known */
+/* orphans_suspect - takes a stream without an assignment out of service, and asks the other servers
+ * whether it was deleted.  May be called repeatedly. */
+void orphans_suspect(struct replica *stream);
 bool orphans_include(const struct js_stream *);
 
-/* orphans_spare - an entry is about to delete the stream.  A copy that is already called an orphan outlasts that. */
+/* orphans_spare - called before a meta log entry deletes the stream.  A local copy that is already
+ * declared an orphan survives the deletion. */
 void orphans_spare(const struct asset *stream);
 
-/* orphans_may_adopt - the asset is assigned here, and takes over this stream of its name, which has a replica.
- * orphans_release - a slice of TENURE_ENDING.  RESULT_OK: neither the stream nor its consumers have a replica. */
+/* orphans_may_adopt - whether a stream newly assigned here may take over the orphan of the same
+ * name.
+ * orphans_release - removes the replicas of an orphan and its consumers in slices (TENURE_ENDING),
+ * and keeps their data.  Returns RESULT_OK when none is left. */
 bool orphans_may_adopt(const struct asset *, const struct js_stream *);
 enum result orphans_release(struct js_stream *);
 

@@ -19,9 +19,10 @@
 struct replica;
 
 struct tombstones {
-	struct id_table recent; /* more than the store keeps, but only for the life of this process */
-	struct fifo order;	/* the same as u64, the oldest first */
-	uint64_t cut;		/* the checkpoint that stores the last one */
+	/* Tombstones kept in memory: more than the store holds, but lost when this process ends. */
+	struct id_table recent;
+	struct fifo order; /* the tombstones of `recent` as u64, oldest first */
+	uint64_t cut; /* the store's checkpoint that makes the last change of tombstones durable */
 	struct call question;
 };
 
@@ -32,12 +33,13 @@ void tombstones_free(struct cluster *);
 void tombstones_record_deletion(const struct asset *stream);
 void tombstones_record_change(const struct asset *stream, const struct assignment *next);
 
-/* tombstones_record_arrivals - also for a snapshot.  The departure of a server that joins again says nothing of its new copy. */
+/* tombstones_record_arrivals - withdraws the departure tombstones of the servers that `next` adds,
+ * so that they cannot delete the new copies.  Called for entries and for snapshots. */
 void tombstones_record_arrivals(const struct asset *stream, const struct assignment *next);
 
-/* tombstones_verdict - why a stream's replica that follows no assignment may be deleted, as text
- * for the log.  NULL: this server has no evidence.
- * tombstones_ask - the other servers for it.  An answer unsettles the asset of that name. */
+/* tombstones_verdict - why a stream's copy without an assignment may be deleted, as text for the
+ * log; NULL if this server has no evidence.
+ * tombstones_ask - asks the other servers for such evidence.  A reply has the copy judged again. */
 const char *tombstones_verdict(const struct replica *);
 void tombstones_ask(struct replica *);
 
