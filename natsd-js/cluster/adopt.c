@@ -1,6 +1,6 @@
 /*
  * Streams that the meta log did not create here: restored from a backup, left from a time without a
- * cluster, or without an assignment.  None of them is ever deleted by inference.
+ * cluster, or without an assignment.  A missing assignment is never a reason to delete one.
  */
 #include "config.h"
 
@@ -11,7 +11,9 @@
 #include "natsd-js/replica/replica.h"
 
 #define REGISTER_STEPS 100u
-#define OFFERS_MAX 10u /* one a second; after a downgrade, natsd-js may be older than its front says */
+/* Attempts of offer_consumer, one a second, before the whole state is sent instead.  After a
+ * downgrade the meta leader's natsd-js may ignore offers although its front announces support. */
+#define OFFERS_MAX 10u
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 
 /* ---- restoring ---- */
@@ -33,7 +35,8 @@ begin_restore(struct asset *a, struct js_account *account)
 	return (begun);
 }
 
-/* The asset stays unsettled meanwhile, so consumers that are created wait for the stream. */
+/* Returns WAIT_PEER while the restore runs.  That keeps the stream in the `unsettled` queue, so
+ * that consumers created meanwhile wait for it. */
 enum result
 host_restore(struct asset *a, struct js_account *account)
 {
@@ -52,7 +55,8 @@ host_cancel_restore(struct asset *a)
 	a->restoring = false;
 }
 
-/* Every member starts from the state in the assignment, and keeps it by an early snapshot. */
+/* Starts a restored consumer from the state in its assignment, as every member does.  A replicated
+ * one then forces an early snapshot, so that its Raft log has that state too. */
 static void
 take_assigned_state(struct js_consumer *c, const struct assignment *as)
 {
@@ -83,7 +87,9 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 	if (as->state.n > 0)
 		take_assigned_state(c, as);
 	else if (c->offline == NULL && !replica_lacks_start(c->replica) && as->group.peers.n == 1 && as->group.desired.set)
-		replica_set_duty(c->replica, DUTY_LEAD); /* see offer_consumer: it joins as one that has served alone */
+		/* The state exists only here (offer_consumer), so this copy leads while replicas
+		 * are added. */
+		replica_set_duty(c->replica, DUTY_LEAD);
 }
 
 /* ---- adopting ---- */
@@ -118,7 +124,8 @@ adopt_if_assigned(struct js_stream *s)
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
 	s->js->cluster->control->has_strays = true;
-	orphans_review_in(s->js->cluster, 0); /* it may be one, or have such a consumer */
+	/* The stream or one of its consumers may be an orphan. */
+	orphans_review_in(s->js->cluster, 0);
 	if (a != NULL)
 		refetch_adopt(a);
 	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))
@@ -126,7 +133,8 @@ adopt_if_assigned(struct js_stream *s)
 		    "until the cluster assigns it to this server, as it does when it is created here with one replica", STREAM_ARG(s));
 }
 
-/* The meta log may have deleted some of them while they were not loaded. */
+/* Also schedules a search for orphans, because the meta log may have deleted some of the consumers
+ * while they were not loaded. */
 static enum result
 load_consumer_replicas(struct js_stream *s, struct stream_keys_cursor *cursor)
 {
@@ -160,7 +168,7 @@ begin_registration(struct json_out *j, const struct js_consumer *c)
 	json_ktime(j, "created", (struct wall){ c->created_wall }, false);
 }
 
-/* nats-server drops a request with members that it does not know. */
+/* Clears natsd's own fields, since nats-server drops a request with unknown JSON members. */
 static void
 strip_extensions(struct saved_state *s)
 {
@@ -171,7 +179,7 @@ strip_extensions(struct saved_state *s)
 	}
 }
 
-/* Its state goes into the assignment. */
+/* Asks the meta leader to assign a restored consumer, with its whole state in the assignment. */
 static void
 register_consumer(struct cluster *cl, struct js_consumer *c)
 {
@@ -191,7 +199,8 @@ register_consumer(struct cluster *cl, struct js_consumer *c)
 	free(state.list);
 }
 
-/* Its state stays here.  It is assigned to this server, and gains its other replicas as in scaling up. */
+/* Asks the meta leader to assign a restored consumer without sending its state.  The consumer is
+ * assigned to this server first, and then scaled up to its other replicas. */
 static void
 offer_consumer(struct cluster *cl, struct js_consumer *c)
 {
@@ -210,7 +219,8 @@ has_many_deliveries(const struct js_consumer *c)
 	return (c->progress.open.end - c->progress.open.first > consumers_at_once(c->stream));
 }
 
-/* Every server would read a long assignment in one turn. */
+/* Whether the consumer's state is to be left out of its assignment.  A large state would stall
+ * every server, since an assignment is parsed in one turn. */
 static bool
 keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 {
@@ -218,7 +228,8 @@ keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 	    c->offers < OFFERS_MAX);
 }
 
-/* Another leader of an interest stream would remove the messages of a consumer that has no assignment. */
+/* With interest retention even a small consumer is waited for: until it is assigned, another leader
+ * of the stream would remove the messages that it needs. */
 bool
 host_is_spreading(const struct js_consumer *c)
 {
@@ -237,7 +248,9 @@ register_if_stray(struct js_consumer *c)
 	if (c->stream->replica == NULL || !replica_is_assigned(c->stream->replica) ||
 	    (c->stream->loading == NULL && (c->replica != NULL || c->config->direct)))
 		return;
-	if (!js_stream_is_busy(c->stream)) { /* it may be new, and search for its start */
+	/* While the stream is busy, a new consumer may still be searching for its first
+	 * sequence. */
+	if (!js_stream_is_busy(c->stream)) {
 		steps_take(REGISTER_STEPS);
 		(keeps_its_state(c->js->cluster, c) ? offer_consumer : register_consumer)(c->js->cluster, c);
 	}
@@ -245,7 +258,8 @@ register_if_stray(struct js_consumer *c)
 	c->js->cluster->control->strays_await_stream |= js_stream_is_busy(c->stream);
 }
 
-/* A pass that is under way may be beyond a new one, so another follows it. */
+/* Asks the meta leader to assign the local consumers that have no assignment.  A running pass may
+ * already have gone past a new consumer, so another pass is scheduled after it. */
 void
 host_register_strays(struct cluster *cl)
 {
@@ -256,7 +270,7 @@ host_register_strays(struct cluster *cl)
 		pass_begin(cl, PASS_STRAYS, (struct pass_ops){ .consumer = register_if_stray });
 }
 
-/* ---- logs without an owner ---- */
+/* ---- deleting Raft logs that no stream or consumer uses ---- */
 
 static void
 keep_log(struct cluster *cl, const char *name)
@@ -275,15 +289,17 @@ keep_log_of_replica(struct replica *r)
 		keep_log(r->cluster, r->name);
 }
 
-/* A copy that is not loaded may still need the log that it had before its last assignment. */
+/* Protects the Raft log of an asset that is assigned here.  If its account is not loaded, all
+ * pruning is postponed: the stored copy may still need the log of an earlier assignment. */
 static void
 keep_log_of_asset(struct asset *a)
 {
 	const struct js_account *account = asset_account(a);
 	struct replica *r = asset_replica(a);
 
+	/* The replica may have been loaded after the pass over the replicas. */
 	if (r != NULL)
-		keep_log_of_replica(r); /* it may have been loaded since the replicas were visited */
+		keep_log_of_replica(r);
 	if (!asset_is_here(a) || r != NULL)
 		return;
 	if (account == NULL || !account->loaded)
@@ -298,7 +314,8 @@ may_prune(const struct cluster *cl)
 	    TAILQ_EMPTY(&cl->unsettled) && SLIST_EMPTY(&cl->changed_catalogs));
 }
 
-/* A restart of natsd-raft during the passes has set prune_at. */
+/* Deletes the unused Raft logs, unless prune_at was set again while the names to keep were
+ * collected, as a restart of natsd-raft does. */
 static void
 prune(struct cluster *cl)
 {

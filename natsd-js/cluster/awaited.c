@@ -5,9 +5,12 @@
 #include "natsd-js/cluster/awaited.h"
 
 #define DELAY_NS (500 * NS_PER_MS)
-#define TAKE_OVER_NS (50 * NS_PER_MS) /* for a new leader to subscribe */
+/* Delay of the reply after an election, so that the new leader has subscribed. */
+#define TAKE_OVER_NS (50 * NS_PER_MS)
 #define REMOVAL_NS (10 * NS_PER_S)
-#define REASSIGN_NS (100 * NS_PER_MS) /* so that the reply usually finds the streams reassigned */
+/* Delay of the reply after a server's removal, so that its streams are usually reassigned by
+ * then. */
+#define REASSIGN_NS (100 * NS_PER_MS)
 
 static void
 on_timeout(struct timer *t)

@@ -14,7 +14,8 @@
 
 #define META_ELECTION_NS (4 * NS_PER_S)
 
-/* With a store that has failed and is full, or whose disk hangs, natsd-raft may still be able to lead. */
+/* Gives up the meta leadership if the file store hangs, or has failed and is full.  natsd-raft may
+ * be unaffected, and would keep leading. */
 static void
 resign_if_stuck(struct cluster *cl)
 {
@@ -25,7 +26,8 @@ resign_if_stuck(struct cluster *cl)
 		group_command(&cl->meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
-/* A majority that is in contact has elected a leader by now, so the route to that one is missing. */
+/* Whether no meta leader has been known for a while although a majority is reachable.  That
+ * majority must have elected one by now, so the route to it is missing. */
 static bool
 misses_meta_leader(const struct cluster *cl)
 {
@@ -40,7 +42,8 @@ misses_meta_leader(const struct cluster *cl)
 	return (in_contact >= g->status.quorum);
 }
 
-/* A healthy server does not visit its replicas.  They notice the changes of their groups by themselves. */
+/* Starts a health check of all replicas if there is a sign of trouble.  A healthy server needs
+ * none, since replicas react to the changes of their Raft groups by themselves. */
 static void
 watch_fitness(struct cluster *cl)
 {
@@ -76,7 +79,9 @@ ask_members(struct replica *r)
 	}
 }
 
-/* The census is repeated, since a member that still reaches a meta leader may learn of more consumers. */
+/* While there is no meta leader, asks the members of each stream whether they know newer consumer
+ * assignments.  This is repeated, since a member that still reaches a meta leader may learn of
+ * more. */
 static void
 do_without_meta_leader(struct cluster *cl)
 {

@@ -1,13 +1,16 @@
 /*
- * Another cluster that is connected to this one, but was founded apart.  natsd-raft keeps their meta groups apart while both
- * have streams, and needs to know when this one has none.
+ * Handles a connected cluster that was founded separately from this one.  natsd-raft does not merge
+ * the two meta groups while both have streams, so it has to be told when this one has none.
  */
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
 
-#define LASTING_NS (2 * NS_PER_S) /* a leader that has just started does not know yet that it has no streams */
-#define SILENCE_NS (10 * NS_PER_S) /* longer than an election there */
+/* How long a conflict with another cluster must last before it is logged.  A leader that has just
+ * started does not know yet that it has no streams. */
+#define LASTING_NS (2 * NS_PER_S)
+/* The other cluster counts as gone after this silence, which outlasts an election there. */
+#define SILENCE_NS (10 * NS_PER_S)
 
 static bool
 has_streams(const struct cluster *cl)
@@ -34,7 +37,8 @@ foreign_report_vacancy(struct cluster *cl)
 	group_command(g, GROUP_VACANT, g->applied.index, STR_NONE);
 }
 
-/* A leaf node that extends its hub's meta group leaves the lead to the hub.  With streams of another history it needs a leader. */
+/* A leaf node that extends another cluster's meta group normally only observes.  If it has streams
+ * from a separately founded group it cannot merge, and must elect a leader of its own. */
 static void
 stand_for_election(struct cluster *cl)
 {
@@ -61,7 +65,9 @@ track_conflict(struct cluster *cl, uint64_t server)
 	    "Each serves its own clients. To join them, see docs/recovery.md, Make two clusters one", node_of(cl, server)->name.p);
 }
 
-/* Its streams can have leaders although its meta group has none.  One of its servers that is no member here then stands for it. */
+/* Handles natsd-raft's report of a separately founded cluster.  That cluster may serve streams
+ * without a meta leader; the conflict is then recorded under one of its servers that is not in our
+ * group. */
 void
 foreign_take_report(struct cluster *cl, const struct frame_group *f)
 {

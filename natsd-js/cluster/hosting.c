@@ -17,8 +17,11 @@
 
 #define ASSET_STEPS 16u
 #define UNSETTLE_STEPS 2u
-#define ASSET_PAUSE_NS INT64_C(8000) /* between two rounds, for each asset that waits */
-#define RETRY_NS (2 * NEW_ASSET_NS) /* by then a refusal can no longer delete the stream */
+/* Pause before the waiting assets are tried again, per waiting asset. */
+#define ASSET_PAUSE_NS INT64_C(8000)
+/* Delay before hosting is tried again after a failure.  By then the meta leader no longer deletes
+ * the new stream because of this server's refusal. */
+#define RETRY_NS (2 * NEW_ASSET_NS)
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
 static void
@@ -34,7 +37,8 @@ await_peer_until(struct cluster *cl, int64_t deadline)
 	return (WAIT_PEER);
 }
 
-/* Until a stream has all its consumers here, it cannot tell which messages are needed. */
+/* Records whether all consumers assigned to the stream exist on this server.  Until they do,
+ * retention cannot tell which messages are still needed. */
 void
 host_count_consumers(struct asset *stream)
 {
@@ -45,8 +49,10 @@ host_count_consumers(struct asset *stream)
 		return;
 	before = retention_lacks_consumers(r->stream);
 	r->log.lacks_consumers = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
+	/* The members' last agreement on the set of consumers may have relied on a current meta
+	 * log. */
 	if (r->log.counted_in != stream->cluster->currency && !stream->cluster->current)
-		r->log.census_term = 0; /* the last census may have relied on the meta log */
+		r->log.census_term = 0;
 	r->log.counted_in = stream->cluster->currency;
 	r->log.counted_at = stream->cluster->meta.applied.index;
 	if (replica_has_log(r) && r->duty == DUTY_LEAD && retention_lacks_consumers(r->stream))
@@ -55,7 +61,7 @@ host_count_consumers(struct asset *stream)
 		retention_review(r->stream);
 }
 
-/* ---- unsettling in slices ---- */
+/* ---- queueing many assets as unsettled, over several turns ---- */
 
 static enum result
 unsettle_consumers(struct asset *stream)
@@ -107,7 +113,7 @@ host_account_changed(struct js_account *account)
 	settle_at(cl, cl->js->now);
 }
 
-/* ---- for both kinds ---- */
+/* ---- shared by streams and consumers ---- */
 
 static enum result
 may_change(struct js_stream *s, const struct assignment *as)
@@ -117,17 +123,20 @@ may_change(struct js_stream *s, const struct assignment *as)
 	return (!tasks_admit_removal(s) ? WAIT_STREAM : lane_room(s->lane, 0));
 }
 
-/* It has followed entries that the replay has not reached yet. */
+/* Whether the stored replica reflects meta log entries that the replay has not reached yet. */
 static bool
 is_ahead(const struct replica *r, const struct asset *a)
 {
-	if (r != NULL && r->assigned == 0 && r->stream->offline != NULL) /* it has lost that index with its state */
+	/* An offline copy may have lost `assigned` with its stored state. */
+	if (r != NULL && r->assigned == 0 && r->stream->offline != NULL)
 		return (!a->cluster->was_current);
 	return (r != NULL && r->assigned > a->cluster->meta_index &&
 	    (a->applied == NULL || a->applied->created <= r->created));
 }
 
-/* A group that was founded without this server's copy may have gone another way. */
+/* Whether the asset's assignment refers to this replica.  After a change of the group's name that
+ * holds only on the preferred server: a group founded from another copy may have diverged from this
+ * one. */
 static bool
 is_assigned(const struct replica *r, const struct asset *a)
 {
@@ -184,8 +193,8 @@ follow(struct replica *r, struct asset *a)
 
 /* ---- streams ---- */
 
-/* Each copy of a stream that the cluster deletes ends here.  `reason` is a tombstone's verdict, an operator's request
- * or a repair. */
+/* The only place at which the cluster deletes a local copy of a stream.  `reason` is for the log: a
+ * recorded deletion or move, an operator's request or a repair. */
 static int
 delete_copy(struct js_stream *s, const char *reason, struct api_failure *why)
 {
@@ -197,7 +206,8 @@ delete_copy(struct js_stream *s, const char *reason, struct api_failure *why)
 	return (rc);
 }
 
-/* Only the leader of a stream that ceases to exist tells of it. */
+/* Deletes the Raft logs of the stream and its consumers.  announce: the stream is deleted from the
+ * whole cluster, so leaders publish the advisories. */
 static void
 erase_logs(struct js_stream *s, bool announce)
 {
@@ -214,13 +224,16 @@ host_delete_orphan(struct js_stream *s, struct api_failure *why)
 {
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
+	/* The orphan may have kept this server from hosting the assigned stream of that name. */
 	if (a != NULL)
-		asset_unsettle(a); /* the orphan has kept this server from hosting it */
+		asset_unsettle(a);
 	STEPS_UNIT(erase_logs(s, false));
 	return (delete_copy(s, "it is an orphan, and an operator has asked for that", why));
 }
 
-/* Other streams may not have followed their lowered limits or their removal here yet.  That is no reason to refuse. */
+/* Checks the stream's reservation against this server's limits.  If the loaded streams leave no
+ * room, their assignments count instead: a lowered limit or a removal may not have been carried out
+ * here yet. */
 static int
 may_reserve(const struct asset *a, const struct stream_config *config, const struct js_stream *old,
     struct api_failure *why)
@@ -256,14 +269,16 @@ configure_stream(struct js_stream **s, struct js_account *account, const struct 
 	return (0);
 }
 
-/* An assignment still says so long after its restore has ended. */
+/* Whether this server was chosen to receive the stream's backup.  This stays true long after the
+ * restore has ended. */
 static bool
 is_receiver(const struct asset *a)
 {
 	return (a->applied->state.n > 0 && membership_preferred(&a->applied->group) == a->cluster->self);
 }
 
-/* This server lacks the stream, although it seems to have kept its storage since the assignment. */
+/* Whether a missing stream is explained by a restore that never finished, rather than by lost
+ * storage: this server seems to have kept its storage since the assignment. */
 static bool
 may_be_unrestored(const struct asset *a)
 {
@@ -283,10 +298,12 @@ create_stream(struct asset *a, struct js_account *account)
 
 	if (as->unsupported != NULL)
 		return (RESULT_OK);
-	/* While its refusal counts, this server must not help to elect a leader. */
+	/* While this server's earlier refusal may still get the stream deleted, it must not help to
+	 * elect a leader. */
 	if (account->js->now < a->retry_at)
 		return (STAILQ_EMPTY(&a->answers) ? RESULT_OK : await_peer_until(a->cluster, a->retry_at));
-	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
+	/* While the meta log catches up, the assignment may be obsolete, and a stream created from
+	 * it must not accept publishes. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
 		return (WAIT_PEER);
 	if (is_receiver(a) && a->created)
@@ -304,7 +321,8 @@ create_stream(struct asset *a, struct js_account *account)
 	return (follow(s->replica, a));
 }
 
-/* A journal that fails in the turn of its creation can commit a stream without its replica. */
+/* Whether the stream was stored without its replica record, as happens if the journal fails in the
+ * turn that creates them. */
 static bool
 is_half_created(const struct js_stream *s, const struct assignment *as)
 {
@@ -348,7 +366,8 @@ await_account(struct asset *a)
 	return (fail(a, &why));
 }
 
-/* Such a stream is busy until its files can be read again, which may be never. */
+/* Whether a stream whose repair keeps failing has lost its assignment.  Its removal must not wait:
+ * the stream is busy until its files can be read again, which may be never. */
 static bool
 ends_failed_repair(struct js_stream *s, const struct asset *a)
 {
@@ -356,14 +375,15 @@ ends_failed_repair(struct js_stream *s, const struct asset *a)
 	    lane_has_room(s->lane, 0));
 }
 
-/* Its logs stay, with their votes.  The next round creates the stream again. */
+/* Deletes an offline copy so that it is created and fetched again.  Its Raft logs stay, since they
+ * hold this server's votes. */
 static enum result
 discard_offline(struct asset *a, struct js_stream *s)
 {
 	struct api_failure why;
 
 	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
-	replica_sync(s->replica, SYNC_FAILED); /* unless the copy is gone in a moment */
+	replica_sync(s->replica, SYNC_FAILED); /* Leave SYNC_DISCARD, in case the deletion fails. */
 	return (delete_copy(s, "its leader has read all that replaces it", &why) == 0 ? RESULT_AGAIN : fail(a, &why));
 }
 
@@ -384,7 +404,8 @@ bury(struct asset *a, struct js_stream *s, const char *verdict)
 	return (asset_is_here(a) ? create_stream(a, account) : RESULT_OK);
 }
 
-/* The stream's replica does not follow the asset. */
+/* Handles a local copy that the asset's assignment does not refer to: deletes it, adopts it or
+ * keeps it as an orphan. */
 static enum result
 settle_unassigned(struct asset *a, struct js_stream *s)
 {
@@ -406,7 +427,8 @@ settle_unassigned(struct asset *a, struct js_stream *s)
 	return (r->log.tenure == TENURE_UNCLEAR ? WAIT_PEER : update_stream(a, s));
 }
 
-/* A current meta log that has not reached the copy's last assignment, and lacks the stream, is of another history. */
+/* Whether the copy has to wait for the meta log to reach its last assignment.  It does not if the
+ * log is up to date and lacks the stream: then a different log created the copy. */
 static bool
 awaits_replay(const struct replica *r, const struct asset *a)
 {
@@ -498,7 +520,9 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 		replica_new(s, c)->unannounced = a->created;
 		replica_lead_from(c->replica, s->js->now);
 		c->replica->start = is_new && a->applied->state.n == 0 ? START_OPEN : START_CHOSEN;
-		if (replica_lacks_start(c->replica) && !a->created) { /* it may have had a state that is lost */
+		/* The consumer is not new to the cluster, so it may have had a state that is now
+		 * lost. */
+		if (replica_lacks_start(c->replica) && !a->created) {
 			c->begins_anew = true;
 			consumer_changed(c, 0);
 		}
@@ -507,7 +531,8 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 	return (follow(c->replica, a));
 }
 
-/* The stream follows its assignment, so the catalogue is of the history that has made its consumers. */
+/* Whether the local consumer is to be deleted.  The catalogue is evidence enough: the stream
+ * matches its assignment, so this meta log is the one that created its consumers. */
 static bool
 is_obsolete(const struct js_consumer *c, const struct asset *a)
 {
@@ -547,7 +572,7 @@ settle_consumer(struct asset *a)
 	return (asset_is_here(a) ? host_consumer(a, of_stream->stream, c) : RESULT_OK);
 }
 
-/* ---- the list ---- */
+/* ---- working off the queue of unsettled assets ---- */
 
 static void
 finish(struct asset *a)
@@ -594,7 +619,9 @@ requeue(struct cluster *cl, struct asset *a, enum result settled)
 	cl->settle_events |= settled;
 }
 
-/* A long round may have missed an event between its slices, and must not follow each of the two frequent ones. */
+/* Schedules the next attempt for the waiting assets.  A delay replaces waiting for events if the
+ * round took several turns and may have missed one, or if many assets wait for WAIT_ROOM or
+ * WAIT_PEER, which fire too often. */
 static void
 await_next_round(struct cluster *cl, bool took_turns)
 {
@@ -604,7 +631,8 @@ await_next_round(struct cluster *cl, bool took_turns)
 		timer_wait(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->settle_events, cl->js->now);
 }
 
-/* The stream of a consumer that is volatile before and after it follows its assignment; otherwise NULL. */
+/* If the asset is a consumer that keeps nothing on disk, both now and under its new assignment,
+ * returns its stream; otherwise NULL. */
 static struct js_stream *
 stream_of_volatile(const struct asset *a)
 {
@@ -619,7 +647,8 @@ stream_of_volatile(const struct asset *a)
 	return (of_stream->stream);
 }
 
-/* RESULT_AGAIN: the asset is still the first. */
+/* Tries to match the local copy to the asset's assignment.  After RESULT_AGAIN the asset is still
+ * at the head of the queue. */
 static enum result
 settle(struct cluster *cl, struct asset *a)
 {
@@ -632,7 +661,8 @@ settle(struct cluster *cl, struct asset *a)
 	return (result);
 }
 
-/* The assets take turns until all that are left have to wait. */
+/* Works off the queue of assets whose assignment has changed, until all that are left have to
+ * wait. */
 void
 host_settle(struct timer *t)
 {
@@ -645,7 +675,8 @@ host_settle(struct timer *t)
 		js_resume(cl->js, t, WAIT_PEER);
 	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
-	timer_stop(&js_memory_lane(cl->js)->timers, t); /* The meta log calls this too, and may end what the timer waits for. */
+	/* meta.c also calls this function directly, so the timer may still wait for an event. */
+	timer_stop(&js_memory_lane(cl->js)->timers, t);
 	result = unsettle_changed_catalogs(cl);
 	while (result == RESULT_OK && (a = TAILQ_FIRST(&cl->unsettled)) != cl->first_waiting &&
 	    (result = settle(cl, a)) != RESULT_AGAIN) {

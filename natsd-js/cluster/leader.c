@@ -26,7 +26,8 @@ propose_removal_of(struct cluster *cl, const struct assignment *as)
 
 /* ---- requests of other servers ---- */
 
-/* An unknown member may change the meaning of the others. */
+/* Whether all JSON members of the report are known.  An unknown one may change the meaning of the
+ * others. */
 static bool
 is_understood(struct json_value report)
 {
@@ -54,7 +55,8 @@ take_report(struct request *rq, void *cluster)
 		desired_take_report(a, body);
 }
 
-/* A nats-server does not name itself.  0: no such host is left. */
+/* Guesses who sent a refusal without a sender, as nats-server's are: the first such host that has
+ * not refused yet.  Returns 0 if there is none. */
 static uint64_t
 unnamed_refuser(const struct asset *a, const struct peers *hosts)
 {
@@ -64,7 +66,8 @@ unnamed_refuser(const struct asset *a, const struct peers *hosts)
 	return (0);
 }
 
-/* true: with this refusal, too few hosts remain to elect a leader. */
+/* Records that a server cannot host the asset.  Returns true if this is the refusal that leaves too
+ * few hosts to elect a leader. */
 static bool
 count_refusal(struct asset *a, struct json_value refuser)
 {
@@ -85,7 +88,9 @@ count_refusal(struct asset *a, struct json_value refuser)
 	return (hosts->n - a->refusers.n == majority_of(hosts->n) - 1);
 }
 
-/* The other hosts may have confirmed the request, and taken messages since. */
+/* Handles a server's report that it cannot host an asset.  A new stream is removed only if too few
+ * hosts remain to elect a leader: otherwise they may already have confirmed it and accepted
+ * messages. */
 static void
 take_failure(struct request *rq, void *cluster)
 {
@@ -102,7 +107,9 @@ take_failure(struct request *rq, void *cluster)
 		response = pick_object(body, keys[i]);
 	if (as == NULL || response.n == 0 || (is_named && pick_time(refuser, "created") != as->created))
 		return;
-	if (!is_new) /* that host has had the stream, and may have helped to confirm it */
+	/* The sender has hosted the stream before, so its creation may have been confirmed to the
+	 * client. */
+	if (!is_new)
 		a->hosted_creation = as->created;
 	has_failed = count_refusal(a, refuser);
 	if (as->requester.reply.n > 0 && (has_failed || !is_named || pick_bool(refuser, "leads")))
@@ -142,7 +149,8 @@ take_return(struct request *rq, void *cluster)
 		repair_readmit(a, pick_peer(body, "peer"));
 }
 
-/* The consumer begins on the server that has its state, and is scaled up to its placement.  false: it cannot. */
+/* Assigns the consumer to `host`, which has its state, with a scale-up to its full placement.
+ * Returns false if `host` does not have the stream. */
 static bool
 begin_on(struct cluster *cl, const struct assignment *stream, struct assignment *as, uint64_t host)
 {
@@ -158,7 +166,8 @@ begin_on(struct cluster *cl, const struct assignment *stream, struct assignment 
 	return (true);
 }
 
-/* Any other first leader would have to fetch the messages, and give way at once. */
+/* Places a restored consumer, preferring the server that received the backup as its first leader.
+ * Any other server would still be fetching the messages, and would step down at once. */
 static bool
 place_restored(struct cluster *cl, const struct assignment *stream, struct assignment *as)
 {
@@ -171,7 +180,8 @@ place_restored(struct cluster *cl, const struct assignment *stream, struct assig
 	return (true);
 }
 
-/* A consumer that came with a restored stream.  With a "host", its state is not in the request. */
+/* Handles the request to assign a consumer that came with a restored stream.  If the request names
+ * a "host", the consumer's state stays on that server and is not included. */
 static void
 take_consumer(struct request *rq, void *cluster)
 {
@@ -196,7 +206,7 @@ take_consumer(struct request *rq, void *cluster)
 	arena_free(&as.memory);
 }
 
-/* ---- the office ---- */
+/* ---- beginning and ending the meta leadership ---- */
 
 void
 leader_begin(struct cluster *cl)

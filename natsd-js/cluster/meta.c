@@ -1,5 +1,6 @@
 /*
- * The state machine of the meta group.  It changes only the catalogue; hosting.c follows that.
+ * The state machine of the meta group, the Raft group of all servers.  It changes only the
+ * catalogue of assignments; hosting.c then adjusts the local streams and consumers.
  */
 #include "config.h"
 
@@ -17,10 +18,11 @@
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/advisory.h"
 
-#define REMOVAL_STEPS 64u /* of one assignment */
+#define REMOVAL_STEPS 64u /* steps of a slice charged for removing one assignment */
 
 #define META_GROUP	STR("_meta_")
-#define ELECTION_NS	(10 * NS_PER_S) /* after the start, before a missing leader is an error */
+/* Time after the start during which a missing meta leader is not yet an error. */
+#define ELECTION_NS	(10 * NS_PER_S)
 #define COMPACT_ENTRIES 8192
 #define COMPACT_BYTES	(8 << 20)
 
@@ -79,7 +81,9 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 
 /* ---- applying ---- */
 
-/* A log outlasts its replica when the account loses JetStream.  Those from before the start are pruned instead. */
+/* Deletes a Raft log that `next` makes obsolete and that has no replica to delete it, as when its
+ * account has lost JetStream.  Logs that became obsolete before the start are left to
+ * host_prune_groups. */
 static void
 drop_unused_log(const struct asset *a, const struct assignment *next)
 {
@@ -89,7 +93,8 @@ drop_unused_log(const struct asset *a, const struct assignment *next)
 		group_delete(a->cluster->js, str_of(a->applied->group.name));
 }
 
-/* What this server finds in the meta log when it first catches up has happened before its start. */
+/* Notes whether the assignment excludes this server because of an evacuation before its restart.
+ * Entries that are applied before the meta log first catches up count as older than the restart. */
 static void
 track_evacuation(struct asset *a, const struct assignment *next)
 {
@@ -114,8 +119,9 @@ replace(struct asset *a, struct assignment *as)
 }
 
 /*
- * Before their stream is removed.  From the last, since lists shrink cheaply at their end; they are settled
- * and freed in this order too.  One that a proposal has moved meanwhile is found by another round.
+ * Removes a stream's consumers from the catalogue in slices, before the stream itself.  It goes
+ * backwards because lists shrink cheaply at their end, and the consumers are freed in the same
+ * order.  If a proposal shifts the list meanwhile, another round finds those that were skipped.
  */
 static enum result
 remove_consumers(struct asset *a)
@@ -138,7 +144,7 @@ remove_consumers(struct asset *a)
 	return (RESULT_OK);
 }
 
-/* Its consumers are removed already. */
+/* Removes the asset's assignment.  A stream's consumers must have been removed before. */
 static void
 remove_asset(struct asset *a)
 {
@@ -147,7 +153,7 @@ remove_asset(struct asset *a)
 	replace(a, NULL);
 }
 
-/* The assignment is that of a namesake. */
+/* Whether `as` is for a different stream or consumer that has the same name as the present one. */
 static bool
 is_superseded(const struct asset *a, const struct assignment *as)
 {
@@ -165,15 +171,16 @@ answers_deletion(const struct asset *a)
 	    group_is_elected(&r->group)));
 }
 
-/* An entry says something about a stream only if it names that very one.  A log that was lost is applied again
- * from its start, where it meets the assignments of later entries. */
+/* Whether the entry is about the stream now in the catalogue, and is not older than its assignment.
+ * Older entries occur when a lost log is applied again from its start. */
 static bool
 continues_stream(const struct asset *a, const struct assignment *entry)
 {
 	return (a->parent == NULL && a->applied != NULL && !is_superseded(a, entry) && a->cluster->meta_index >= a->index);
 }
 
-/* A removal counts only for the consumer that it was proposed for. */
+/* Applies the removal of a stream or consumer.  That of a consumer is ignored if the name now
+ * belongs to a different consumer. */
 static void
 apply_removal(struct asset *a, struct assignment *as)
 {
@@ -189,8 +196,9 @@ apply_removal(struct asset *a, struct assignment *as)
 	assignment_free(as);
 }
 
-/* Every kind of meta leader drops the founder with an update, although it may still be the only member with messages.
- * Only the end of a migration shows that the group has had a working leader. */
+/* Carries over the group's founder, the server whose copy the others are filled from.  Meta leaders
+ * omit it in an update, although it may still be the only member with messages.  It is forgotten
+ * when a migration ends, which shows that the group has had a working leader. */
 static void
 keep_founder(struct membership *m, const struct membership *before)
 {
@@ -201,7 +209,8 @@ keep_founder(struct membership *m, const struct membership *before)
 	m->preferred = before->preferred;
 }
 
-/* The steps of a migration repeat the reply subject of its request. */
+/* Installs a committed assignment.  With `live`, the client is owed a reply, but only for a new
+ * reply subject: each step of a migration repeats that of the original request. */
 static void
 apply_assignment(struct asset *a, struct assignment *as, bool live)
 {
@@ -256,10 +265,11 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	asset_unsettle(a = asset_get(cl, as));
 	cl->control->removing = (op == OP_REMOVE_STREAM || is_superseded(a, as)) && remove_consumers(a) != RESULT_OK;
 	if (cl->control->removing) {
-		assignment_free(as); /* the item comes again */
+		assignment_free(as); /* the same item is applied again in a later turn */
 		return (0);
 	}
-	/* The meta leader records its own entries too, since a host sends their replies. */
+	/* Record the request as served so that it does not run twice.  The meta leader does so too,
+	 * since the reply comes from a host of the asset. */
 	repeats_record_served(cl->js, as->requester.subject, as->requester.reply);
 	if (!is_removal(op) && continues_stream(a, as))
 		tombstones_record_change(a, as);
@@ -272,7 +282,7 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	return (0);
 }
 
-/* ---- applying a snapshot, in slices; nothing is hosted or answered meanwhile ---- */
+/* ---- applying a snapshot in slices; API requests and changes to local copies wait ---- */
 
 static void
 reset_snapshot(struct cluster *cl, uint64_t index)
@@ -283,7 +293,9 @@ reset_snapshot(struct cluster *cl, uint64_t index)
 	cl->control->applying.index = index;
 }
 
-/* A stream is queued, and so settled, before its consumers.  In one history, only its deletion can have ended it. */
+/* Begins to remove an asset that the snapshot lacks or replaces; a stream is queued before its
+ * consumers.  If the snapshot is proven to continue this server's log, the stream must have been
+ * deleted, and that is recorded. */
 static void
 begin_ending(struct asset *a, struct assignment *successor)
 {
@@ -296,7 +308,8 @@ begin_ending(struct asset *a, struct assignment *successor)
 	a->cluster->control->applying.successor = successor;
 }
 
-/* These return false if they have nothing left to do. */
+/* Continues the removal that begin_ending started.  Like the next two functions, returns false if
+ * it has nothing left to do. */
 static bool
 end_asset(struct cluster *cl)
 {
@@ -369,7 +382,8 @@ apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 
 /* ---- the group ---- */
 
-/* Its data stays on the disk.  After a restart it joins as a new server. */
+/* Disables JetStream after this server's removal from the cluster.  The data stays on disk, and
+ * after a restart the server joins as a new one. */
 static void
 leave(struct cluster *cl)
 {
@@ -394,7 +408,7 @@ apply_peer_removal(struct cluster *cl, uint64_t peer)
 	struct js_account *a;
 
 	if (peer == 0 || !cl->was_current)
-		return; /* history */
+		return; /* a replayed removal needs no action */
 	STEPS_UNIT(NAME_LIST_FOREACH(a, &cl->js->accounts) usage_forget(a, peer));
 	answer_removal(cl, peer);
 	if (peer == cl->self)
@@ -477,7 +491,8 @@ changed(struct group *g)
 	foreign_report_vacancy(cl);
 }
 
-/* The snapshot that comes next may have the same index, but other bytes. */
+/* The meta log was lost.  A partly applied snapshot starts over, because the next one may have the
+ * same index but other contents. */
 static void
 lose_log(struct group *g)
 {
@@ -520,7 +535,8 @@ write_asset(struct cluster *cl, const struct asset *a)
 		json_object_end(j);
 		return;
 	}
-	/* After a crash, this server would otherwise serve an empty stream in place of the one that it was restoring. */
+	/* Keep the mark of an unfinished restore.  Without it, this server would serve an empty
+	 * stream after a crash. */
 	if (a->unsettled && a->applied->state.n > 0) {
 		json_key(j, "restore_state");
 		json_raw(j, a->applied->state);
@@ -547,7 +563,8 @@ write_assets(struct cluster *cl)
 	return (RESULT_OK);
 }
 
-/* A removal stays in the log until this server has carried it out. */
+/* Writes the catalogue as a compressed snapshot, in slices.  None is taken while a removal is
+ * pending here, so that its entry stays in the log until it has been carried out. */
 static enum result
 snapshot(struct group *g, struct buf *out)
 {

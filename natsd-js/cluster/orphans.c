@@ -1,15 +1,18 @@
 /*
- * A copy of a stream that follows no assignment is taken out of service.  A tombstone then ends it,
- * or else it stays as an orphan.  enum tenure (replica.h) has the steps.
+ * A copy of a stream without an assignment is taken out of service.  It is deleted if a server has
+ * a record of its deletion or move (a tombstone), and otherwise stays as an orphan.  enum tenure
+ * (replica.h) has the steps.
  */
 #include "config.h"
 
 #include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
-#define INQUIRIES 2u		   /* that stay without an answer before a copy is called an orphan */
-#define INQUIRY_NS NS_PER_S	   /* from one to the next ... */
-#define ORPHAN_NS (5 * NS_PER_S) /* ... and afterwards, since a server with the tombstone may return */
+/* Unanswered requests for a tombstone after which a copy is declared an orphan. */
+#define INQUIRIES 2u
+#define INQUIRY_NS NS_PER_S /* interval between the first requests for a tombstone */
+/* Interval between requests for an orphan's tombstone: a server that has it may come back. */
+#define ORPHAN_NS (5 * NS_PER_S)
 
 void
 orphans_review_in(struct cluster *cl, int64_t ns)
@@ -34,7 +37,7 @@ inquire(struct replica *r)
 	tombstones_ask(r);
 }
 
-/* The review that follows withdraws its consumers. */
+/* The stream's consumers are taken out of service by the orphans_review that this schedules. */
 void
 orphans_suspect(struct replica *r)
 {
@@ -66,14 +69,17 @@ review_unassigned(struct replica *r)
 		asset_unsettle(asset_get(r->cluster, &names));
 	} else if (r->log.tenure == TENURE_UNCLEAR && r->log.inquiries >= INQUIRIES) {
 		declare_orphan(r);
-		js_signal(r->cluster->js, WAIT_PEER); /* a namesake may wait to be hosted */
+		/* A new stream of the same name may be waiting for this decision. */
+		js_signal(r->cluster->js, WAIT_PEER);
 	} else {
 		inquire(r);
 	}
 	orphans_review_in(r->cluster, r->log.tenure == TENURE_UNCLEAR ? INQUIRY_NS : ORPHAN_NS);
 }
 
-/* Its stream shows that the meta log is the one that created it, so a compacted entry removed it. */
+/* Queues the deletion of a consumer that the catalogue lacks, if its stream matches its assignment.
+ * This meta log then created the consumer, so a compacted entry must have removed it.  Returns
+ * false without that evidence. */
 static bool
 remove_consumer(const struct replica *r)
 {
@@ -132,7 +138,7 @@ untie(void *cluster, struct stream *stored)
 {
 	struct cluster *cl = cluster;
 
-	if (stream_told_arg(stored) == NULL) /* it is not loaded */
+	if (stream_told_arg(stored) == NULL) /* the stream is not loaded */
 		cl->control->has_tied_streams |= is_unfinished(replica_untie_stored(stored));
 	return (!cl->control->has_tied_streams);
 }
@@ -147,7 +153,8 @@ orphans_untie_unserved(struct cluster *cl)
 		STEPS_UNIT(stream_each(l->store, untie, cl));
 }
 
-/* The next start finds a meta log, and could not tell. */
+/* The loss of the meta log is stored with each stream, because the next start will find a log again
+ * and could not detect the loss. */
 void
 orphans_mark_untied(struct cluster *cl)
 {
@@ -162,9 +169,10 @@ orphans_review(struct cluster *cl)
 	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = cl->removed ? replica_retire : review });
 }
 
-/* ---- giving up the identity ---- */
+/* ---- turning an orphan into a stream without a replica ---- */
 
-/* The stream has gone on without this copy, and its name has to be free before the copy can be adopted. */
+/* An orphan survives the deletion of the cluster's stream, because an operator has to free the name
+ * in that way before the orphan can be adopted. */
 void
 orphans_spare(const struct asset *stream)
 {
@@ -176,7 +184,8 @@ orphans_spare(const struct asset *stream)
 		replica_set_tenure(s->replica, TENURE_ENDING);
 }
 
-/* An assignment that this process has not seen being made may be the successor of a deleted stream. */
+/* Only an assignment made while this process ran adopts an orphan.  An older one may be for a new
+ * stream that replaced the orphan's deleted one. */
 bool
 orphans_may_adopt(const struct asset *a, const struct js_stream *s)
 {
@@ -184,7 +193,8 @@ orphans_may_adopt(const struct asset *a, const struct js_stream *s)
 	    host_may_adopt(a, s));
 }
 
-/* The consumers go first.  Beside a stream with another identity, their replicas would count as deleted. */
+/* The consumers' replicas are released before the stream's.  If any were left when the stream gets
+ * a new assignment, those consumers would count as deleted. */
 enum result
 orphans_release(struct js_stream *s)
 {

@@ -20,7 +20,9 @@ peers_involved(const struct assignment *as)
 
 enum copy { COPY_PARTIAL, COPY_DAMAGED, COPY_COMPLETE };
 
-/* A copy that reports nothing is complete.  During a migration, the stream's leader must have said so too. */
+/* How complete the peer's copy of the stream is.  A running server that reports no problem counts
+ * as complete if it is in `holders`, which during a migration are the members that the stream's
+ * leader has confirmed. */
 static enum copy
 judge_copy(const struct asset *stream, const struct peers *holders, uint64_t peer)
 {

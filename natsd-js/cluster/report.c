@@ -139,7 +139,7 @@ report_asset_fault(const struct asset *a)
 		return (replica_fault(r));
 	if (account != NULL && js_stream_find(account, a->name) != NULL && a->parent == NULL && !a->unsettled)
 		return ("this server holds an orphan of that name; see docs/replication.md, Orphans");
-	/* natsd-js died of it before its creation was durable. */
+	/* The stream may be missing because it crashed natsd-js before its creation was durable. */
 	if (a->parent == NULL && (blamed = blame_reason(blame_key(blame_key(0, a->catalog->name), a->name))) != NULL)
 		return (blamed);
 	if (a->created && cl->js->now - a->changed_at < NEW_GRACE_NS)

@@ -9,7 +9,8 @@
 #include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
-/* /healthz overlooks a stream that is not served here because it is new or unsupported, and one that is being restored. */
+/* Whether this server has all that it should hold of the asset.  This is stricter than /healthz,
+ * which overlooks a stream that is new, unsupported or being restored. */
 static bool
 is_fetched(const struct asset *a)
 {
@@ -18,7 +19,7 @@ is_fetched(const struct asset *a)
 	return (report_asset_fault(a) == NULL);
 }
 
-/* A slice of the walk.  true: it has passed all assets. */
+/* Checks the next slice of assets.  Returns true once all have been found to be fetched. */
 static bool
 all_are_fetched(struct cluster *cl, struct name_walk *walk)
 {
@@ -26,7 +27,7 @@ all_are_fetched(struct cluster *cl, struct name_walk *walk)
 		if (!catalog_walk(cl, walk))
 			return (true);
 		if (walk->depth > 1 && !is_fetched(walk->item[walk->depth - 1])) {
-			walk->depth = 0; /* the next one begins again */
+			walk->depth = 0; /* the next call starts from the beginning */
 			break;
 		}
 	}

@@ -12,7 +12,7 @@
 #define RECENT_MAX 65536u
 #define EVIDENCE_MAX 3u
 
-struct evidence { /* the tombstones of which any one would end a copy */
+struct evidence { /* the tombstones of which any one would justify deleting a copy */
 	unsigned n;
 	struct {
 		uint64_t tombstone;
@@ -20,7 +20,7 @@ struct evidence { /* the tombstones of which any one would end a copy */
 	} list[EVIDENCE_MAX];
 };
 
-/* ---- the numbers, which are stored and sent: natsd-js/store/FORMAT defines them ---- */
+/* ---- tombstone values: stored and sent hashes, defined in natsd-js/store/FORMAT ---- */
 
 static uint64_t
 hash_of(struct str text, uint64_t seed)
@@ -28,14 +28,16 @@ hash_of(struct str text, uint64_t seed)
 	return (XXH3_64bits_withSeed(text.p, text.n, seed) | 1);
 }
 
-/* It also covers a copy that has missed a change of the group's name. */
+/* The tombstone of a deleted stream.  It does not depend on the Raft group's name, so it also
+ * matches a copy that has missed a renaming. */
 static uint64_t
 deletion_of(struct str account, struct str stream, int64_t created)
 {
 	return (hash_of(stream, hash_of(account, (uint64_t)created)));
 }
 
-/* Releases up to 1.1.0 know a deletion only in this form. */
+/* The tombstone of a deleted stream by its group's name, the only form that natsd up to 1.1.0
+ * knows. */
 static uint64_t
 end_of_group(const char *group, int64_t created)
 {
@@ -48,7 +50,7 @@ departure_of(const char *group, int64_t created, uint64_t peer)
 	return (hash_of(str_of(peer_text(peer).text), end_of_group(group, created)));
 }
 
-/* ---- the set ---- */
+/* ---- the tombstones that this server holds ---- */
 
 static struct store *
 store_of(const struct cluster *cl)
@@ -63,7 +65,8 @@ holds(const struct cluster *cl, uint64_t tombstone)
 	    store_has_tombstone(store_of(cl), tombstone));
 }
 
-/* Only a checkpoint stores the tombstone, so the meta log is not compacted before that. */
+/* Adds a tombstone.  It becomes durable only with the store's checkpoint `cut`, so the meta log is
+ * not compacted before that checkpoint. */
 static void
 record(struct cluster *cl, uint64_t tombstone)
 {
@@ -95,7 +98,8 @@ withdraw(struct cluster *cl, uint64_t tombstone)
 
 /* ---- committed entries ---- */
 
-/* An update by an older nats-server may change the creation time, which the copy here may not have followed. */
+/* The local copy's creation time gets a tombstone too.  It may differ from the assignment's,
+ * because an update by an older nats-server can change that time. */
 void
 tombstones_record_deletion(const struct asset *stream)
 {
@@ -110,7 +114,8 @@ tombstones_record_deletion(const struct asset *stream)
 
 /*
  * Whether the servers that stay have all that the group has committed.  A migration drops a server
- * only then.  An operator may give up any, but each commit is on a majority of the complete copies.
+ * only when that holds.  An operator may force any out; then enough complete copies must stay,
+ * since each commit is only on a majority of them.
  */
 static bool
 keeps_all_commits(const struct membership *before, const struct membership *after)
@@ -124,7 +129,9 @@ keeps_all_commits(const struct membership *before, const struct membership *afte
 	    complete->n - leaving.n >= after->desired.removed.n);
 }
 
-/* A rescue gives up one server after the other, and only its last step shows that the first ones were needed. */
+/* Records a departure tombstone for each server that `next` drops.  If committed messages may be
+ * lost, it instead withdraws those of all servers that were forced out: an operator removes them
+ * one by one, and only the last removal shows that their copies are needed. */
 void
 tombstones_record_change(const struct asset *stream, const struct assignment *next)
 {
@@ -149,8 +156,9 @@ tombstones_record_arrivals(const struct asset *stream, const struct assignment *
 
 /* ---- judging a copy ---- */
 
-/* A server may have left a group and joined it again, so a departure counts only beside the stream's present
- * assignment.  It names a server, and a store from before 1.0.0 may have been written under another name. */
+/* Whether a departure tombstone may apply to this copy.  The stream's present assignment must be
+ * known, since a server may have left and rejoined.  The copy must also have been stored under this
+ * server's name, which a store from before 1.0.0 does not prove. */
 static bool
 may_have_departed(const struct replica *r)
 {
@@ -172,7 +180,8 @@ evidence_for(const struct replica *r)
 	    { departure_of(r->name, r->created, r->cluster->self), "it has moved to other servers" } } });
 }
 
-/* A departure says nothing of what the other servers hold today, and a deletion nothing of another history. */
+/* A tombstone alone is not enough.  After a move, the present leader must have all messages of this
+ * copy.  A deletion does not count if the meta log that assigned this copy was lost. */
 const char *
 tombstones_verdict(const struct replica *r)
 {
