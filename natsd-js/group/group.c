@@ -11,11 +11,15 @@
 #define OPEN_STEPS     32u
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
-#define LARGE_AGE_NS (500 * NS_PER_MS) /* of a log that exceeds its share */
-#define HUGE_AGE_NS (100 * NS_PER_MS)  /* of one that has HUGE_SHARES */
+/* Time until a log that is larger than log_share() is compacted. */
+#define LARGE_AGE_NS (500 * NS_PER_MS)
+/* Time until a log of HUGE_SHARES times log_share() is compacted. */
+#define HUGE_AGE_NS (100 * NS_PER_MS)
 #define HUGE_SHARES 4u
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
-#define LOG_BUDGET_PART 8u /* snapshots and the previous generation of the journal multiply it */
+/* Logs are compacted at this fraction (1/n) of natsd-raft's budget, because snapshots and the
+ * journal's previous generation multiply the space that they take. */
+#define LOG_BUDGET_PART 8u
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
 #define RETRY_NS NS_PER_S
@@ -31,7 +35,8 @@ send_frame(struct jetstream *js, struct frame_group f)
 		lane_tell_raft(js_memory_lane(js), &f);
 }
 
-/* Until the group is opened anew, a command is lost like one to the natsd-raft that has ended. */
+/* After a restart of natsd-raft, commands are dropped until the group is reopened, just as if they
+ * had been sent to the old process. */
 void
 group_command(struct group *g, enum group_verb verb, uint64_t index, struct str data)
 {
@@ -75,11 +80,13 @@ send_open(struct group *g)
 	group_open_encode(&out, &(struct group_open){ str_of(o->name), o->account->name, o->traffic_account, o->options,
 	    o->size, peers_encode(&o->peers, ids) });
 	group_command(g, GROUP_OPEN, g->received, (struct str){ bytes, wr_len(&out) });
-	/* A log that is empty at a later opening has lost something. */
+	/* Only the first opening is that of a new group: a log that is empty later has been
+	 * lost. */
 	o->options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
 }
 
-/* Frames for the id before, or for that of an earlier process, may still be on their way. */
+/* Gives the group an id that was never used, since frames for its previous id, or for an id of an
+ * earlier natsd-js, may still be on their way. */
 static void
 take_new_id(struct group *g)
 {
@@ -142,11 +149,14 @@ group_observe(struct group *g, bool observer, bool abstains)
 		return;
 	g->observer = observer;
 	g->opening.options = options;
-	js_signal(g->js, WAIT_PEER); /* an observer leaves its group without applying the rest of the log */
+	/* Wake a replica that waits to leave the group: an observer need not apply the rest of the
+	 * log. */
+	js_signal(g->js, WAIT_PEER);
 	group_command(g, GROUP_OBSERVE, abstains, STR_NONE);
 }
 
-/* With the peers of the first opening, a group that grew from this server would elect it alone. */
+/* The peers are updated for later openings.  Otherwise a group that began on this server alone
+ * could, after losing its log, elect this server without the others. */
 void
 group_reassign(struct group *g, uint32_t traffic_account, const struct peers *peers, bool joined)
 {
@@ -175,14 +185,15 @@ group_compact_soon(struct group *g)
 		timer_advance(&g->lane->timers, &g->compaction.timer, g->js->now);
 }
 
-/* The other half of a configured limit is for what arrives until the snapshot is durable. */
+/* The compaction threshold: `usual`, but at most half of a configured limit.  The other half is for
+ * entries that arrive until the snapshot is durable. */
 static uint64_t
 threshold(uint64_t usual, int64_t limit)
 {
 	return (limit > 0 && (uint64_t)limit / 2 < usual ? (uint64_t)limit / 2 : usual);
 }
 
-/* What the log of one group may keep for long. */
+/* The bytes that one group's log may hold without being compacted soon. */
 static uint64_t
 log_share(const struct group *g)
 {
@@ -191,7 +202,8 @@ log_share(const struct group *g)
 	return (MAX(all->log_budget / LOG_IDLE_PART / MAX(all->by_id.count, 1), LOG_SHARE_MIN));
 }
 
-/* The logs of many groups that each take a burst would add up meanwhile. */
+/* How long compaction may be put off, in ns.  Large logs get less time, because bursts in many
+ * groups would otherwise add up. */
 static uint64_t
 longest_age(const struct group *g, uint64_t state_bytes)
 {
@@ -200,7 +212,8 @@ longest_age(const struct group *g, uint64_t state_bytes)
 	return (g->compaction.bytes >= log_share(g) + state_bytes ? LARGE_AGE_NS : COMPACT_AGE_NS);
 }
 
-/* Large states are written less often, so that the cost stays proportional to the log. */
+/* Schedules the next snapshot.  Large states are written less often, so that the cost stays
+ * proportional to the size of the log. */
 static void
 plan_compaction(struct group *g)
 {
@@ -217,7 +230,9 @@ plan_compaction(struct group *g)
 		    g->js->now + (int64_t)threshold(longest_age(g, state), o->raft_compact_age));
 }
 
-/* Applying is woken only if this has held it up: it plans the next attempt, so the two would wake each other for good. */
+/* Writes a slice of the group's snapshot.  The apply timer is woken afterwards only if the snapshot
+ * has delayed it: that timer schedules snapshots, so the two would otherwise wake each other
+ * forever. */
 static void
 take_snapshot(struct group *g)
 {
@@ -246,7 +261,8 @@ take_snapshot(struct group *g)
 		(void)store_cut_soon(g->lane->store);
 }
 
-/* The log is cut only when the store holds durably what the snapshot describes. */
+/* Sends the snapshot to natsd-raft, which then truncates the log.  So this first waits until the
+ * store holds durably what the snapshot describes. */
 static enum result
 send_snapshot(struct group *g)
 {
@@ -276,7 +292,9 @@ on_compaction(struct timer *t)
 
 	if (g->compaction.index == 0)
 		take_snapshot(g);
-	if (g->compaction.index == 0) { /* The next entry plans another, but an overfull log may get none. */
+	/* No snapshot was taken.  The next entry would schedule another attempt, but an overfull
+	 * log may get no more entries. */
+	if (g->compaction.index == 0) {
 		if ((g->status.state & GROUP_WANTS_SNAPSHOT) && !g->compaction.unfinished)
 			timer_advance(&g->lane->timers, t, g->js->now + RETRY_NS);
 		return;
@@ -423,7 +441,8 @@ static void
 end_term(struct group *g, uint64_t next_leader)
 {
 	if (g->leading) {
-		STEPS_UNIT((void)apply_committed(g); (void)group_release_output(g)); /* its own proposals in flight */
+		/* Finish this leader's committed proposals before the others are dropped. */
+		STEPS_UNIT((void)apply_committed(g); (void)group_release_output(g));
 	}
 	group_drop_proposals(g);
 	if (g->status.leader != 0)
@@ -448,7 +467,8 @@ track_leader(struct group *g, const struct frame_group *f)
 	}
 }
 
-/* The log is lost.  The one that comes instead may be of another history, so a snapshot that is not sent yet must not cut it. */
+/* Resets the group after its log was lost.  A snapshot that is not sent yet is dropped, because the
+ * new log may have other entries and must not be truncated by it. */
 static void
 expect_log_from_start(struct group *g)
 {
@@ -456,7 +476,7 @@ expect_log_from_start(struct group *g)
 	g->applied = (struct log_position){ .index = 0 };
 	g->received = g->item_offset = 0;
 	g->next_is_own = false;
-	g->led_term = 0; /* its entries have had their replies */
+	g->led_term = 0; /* do not reply a second time for entries that come again */
 	if (g->compaction.index != 0)
 		buf_free(&g->compaction.state);
 	g->compaction.index = 0;
@@ -484,7 +504,9 @@ take_status(struct group *g, const struct frame_group *f)
 		expect_log_from_start(g);
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
 		g->ready = st.leader == g->js->groups->self ? st.last : st.commit;
-	g->ready = MAX(g->ready, st.snapshot); /* an incomplete member takes the leader's without a catch-up of the log */
+	/* An incomplete member can get the leader's snapshot without GROUP_CATCHING_UP, and is not
+	 * ready before it has applied it. */
+	g->ready = MAX(g->ready, st.snapshot);
 	keep_peers(g, st.peers);
 	g->status = st;
 	g->status.peers = STR_NONE;
@@ -575,7 +597,7 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 	group_wake(g);
 }
 
-/* ---- questions ---- */
+/* ---- queries about a group ---- */
 
 bool
 groups_lack_election(const struct jetstream *js)

@@ -19,8 +19,8 @@
 struct group;
 
 struct log_position {
-	uint64_t index; /* entries up to this one are applied ... */
-	uint32_t items; /* ... and so many items of the next */
+	uint64_t index; /* all entries up to this index are applied */
+	uint32_t items; /* number of applied items of the entry after `index` */
 };
 
 struct log_item {
@@ -30,14 +30,17 @@ struct log_item {
 	bool own; /* this server proposed it in its present term */
 };
 
-/* None of these may close the group. */
+/* Callbacks of the group's owner.  None of them may close the group. */
 struct group_ops {
-	/* apply - after any result but RESULT_OK, the item comes again. */
+	/* apply - applies a committed item.  After any result but RESULT_OK it is called again with
+	 * the same item. */
 	enum result (*apply)(struct group *, const struct log_item *);
-	/* changed - after a status, and after a round of items. */
+	/* changed - called after each status from natsd-raft, and after each batch of applied
+	 * items. */
 	void (*changed)(struct group *);
-	/* snapshot - appends the state at `applied`.  RESULT_NONE: there is none at present.  While it is unfinished,
-	 * it gets the same buffer, and nothing is applied. */
+	/* snapshot - appends the owner's state as of `applied`; RESULT_NONE if that is not possible
+	 * now.  After an unfinished result it is called again with the same buffer, and nothing is
+	 * applied in between. */
 	enum result (*snapshot)(struct group *, struct buf *);
 	/* lost - natsd-raft no longer has what was applied; the log comes from its start.  May be NULL. */
 	void (*lost)(struct group *);
@@ -45,22 +48,31 @@ struct group_ops {
 
 #define LOG_BUDGET_LEAST ((uint64_t)1 << 20)
 
-struct groups { /* all of this server */
+struct groups { /* all Raft groups of this server */
 	uint64_t self;
 	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
 	struct id_table by_id;
-	TAILQ_HEAD(, group) list; /* first those that the running natsd-raft has yet to open ... */
-	struct timer open_timer;  /* ... in slices */
+	/* All open groups; those that a restarted natsd-raft has yet to open come first. */
+	TAILQ_HEAD(, group) list;
+	struct timer open_timer; /* reopens the groups in slices after natsd-raft restarts */
 	uint64_t opened;
-	uint64_t log_budget; /* the part of natsd-raft's budget that logs take before they are compacted */
-	uint64_t key_id;     /* of all files of natsd-raft; 0: they have several, or it has not said */
-	uint64_t in_flight;  /* bytes in `pending` and `held` of all groups */
-	int64_t reported_at; /* each election that this server has won before is known here; 0: natsd-raft has not said */
-	int64_t prune_at;    /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
-	void (*elected)(const struct group *); /* any of them has a new leader */
+	/* Bytes that logs may take before they are compacted; a fraction of natsd-raft's budget. */
+	uint64_t log_budget;
+	/* Id of the encryption key of natsd-raft's files; 0 if they use several, or it is not
+	 * reported yet. */
+	uint64_t key_id;
+	uint64_t in_flight; /* bytes in `pending` and `held` of all groups */
+	/* natsd-raft has reported every election that this server won before this time; 0: no
+	 * report yet. */
+	int64_t reported_at;
+	/* When to look for unused logs, since natsd-raft may have missed a group's deletion;
+	 * TIMER_NEVER if there is no need. */
+	int64_t prune_at;
+	void (*elected)(const struct group *); /* called when any group has a new leader */
 };
 
-struct group_opening { /* as in struct group_open */
+/* The arguments of GROUP_OPEN (struct group_open), kept for reopening the group. */
+struct group_opening {
 	const struct js_account *account;
 	uint32_t traffic_account, options, size;
 	struct peers peers;
@@ -71,84 +83,111 @@ struct group {
 	struct jetstream *js;
 	struct gate gate; /* lets output pass once all that was proposed before it is applied */
 
-	/* The owner sets these before group_open. */
+	/* The stream, consumer or cluster that owns the group sets these before group_open. */
 	const struct group_ops *ops;
-	struct lane *lane; /* that stores what is applied */
+	struct lane *lane; /* the lane that stores the effects of applied items */
 	struct log_position applied;
-	uint64_t compact_entries, compact_bytes; /* a snapshot is due after either */
-	bool unsynced;				 /* its data is durable only with a checkpoint */
+	/* A snapshot is due after this many log entries, or this many bytes. */
+	uint64_t compact_entries, compact_bytes;
+	bool unsynced; /* applied data is durable only after a checkpoint of the store */
 
-	uint64_t id;	    /* 0: closed */
+	uint64_t id; /* identifies the group in frames; 0: the group is closed */
 	struct group_opening opening;
-	uint32_t raft_life; /* to which that was sent last */
+	uint32_t raft_life; /* the life of natsd-raft that was last sent GROUP_OPEN */
 	TAILQ_ENTRY(group) link;
-	bool observer; /* its owner cannot lead */
+	bool observer; /* this member must not serve as the leader, even if it is elected */
 
 	bool known; /* the running natsd-raft has sent a status */
 	struct group_status status;
 	struct group_peer *peers;
 	unsigned peer_count;
-	int64_t opened_at, leader_changed_at; /* monotonic */
-	int64_t leader_since;		      /* ns since the epoch; 0: it never had one */
+	int64_t opened_at, leader_changed_at; /* monotonic clock, in ns */
+	/* When the last leader was elected, in ns since the epoch; 0 if there never was one. */
+	int64_t leader_since;
 
 	/* `ready` is the index at which this server has applied all that its leader had at the time
 	 * of the election or the opening.  A leader decides nothing before that. */
 	uint64_t ready;
-	int64_t took_over_at; /* monotonic: from then on, no other server has led; see GROUP_STATUS */
-	uint64_t led_term;    /* the last term that this server has led; 0: none */
-	uint64_t entry_term;  /* of the entry that is being applied */
-	bool was_current;     /* when it lost its last leader */
+	/* Monotonic time of this server's last takeover as the leader, as reported by
+	 * GROUP_STATUS. */
+	int64_t took_over_at;
+	uint64_t led_term;   /* the last term that this server has led; 0: none */
+	uint64_t entry_term; /* term of the entry that is being applied */
+	bool was_current;    /* this member was up to date when it lost its last leader */
 	bool leading;
-	bool sending; /* proposals go to natsd-raft */
+	bool sending;	  /* proposals are passed on to natsd-raft, not just kept in `pending` */
 	bool next_is_own; /* the first pending item is the one that is being applied */
 
-	struct fifo committed; /* index u64, term u64, items str32 */
-	struct buf pieces;     /* of the next entry */
-	size_t item_offset;    /* of the next item in the first entry; 0: not looked up */
+	struct fifo committed; /* entries to be applied: index u64, term u64, items str32 */
+	struct buf pieces;     /* the parts received so far of an entry that spans several frames */
+	/* Byte offset of the next item in the first entry of `committed`; 0 if not looked up
+	 * yet. */
+	size_t item_offset;
 	uint64_t received, credit;
 	struct timer apply_timer;
-	int64_t trim_at; /* of `committed` and `pending` */
+	int64_t trim_at; /* when `committed` and `pending` next release spare memory */
 
-	uint64_t proposed, confirmed; /* counts of own items */
-	struct fifo pending;	      /* those in between */
-	size_t unsent;		      /* bytes at its end */
-	size_t awaited;		      /* items among them that followers need at once; the owner may exempt its last */
-	size_t pieces_sent;	      /* bytes before those, of proposals that are on their way in pieces */
+	/* How many items this server has proposed, and how many of those are no longer pending. */
+	uint64_t proposed, confirmed;
+	struct fifo pending; /* items that this server has proposed and not yet applied */
+	size_t unsent;	     /* bytes at the end of `pending` not yet sent to natsd-raft */
+	/* Number of unsent items that followers need without delay.  The owner may decrement it
+	 * after proposing an item that is not urgent. */
+	size_t awaited;
+	/* Bytes already sent of a batch of proposals that spans several frames. */
+	size_t pieces_sent;
 	struct dirty dirty;
-	struct fifo held; /* output: proposed u64, reads_asked u64, PUB frame str32 */
+	/* Output that waits for proposals or reads to be confirmed.  Each record: proposed u64,
+	 * reads_asked u64, PUB frame str32. */
+	struct fifo held;
 	uint64_t reads_asked, reads_confirmed;
 	uint64_t continued_to; /* index of the last snapshot that is proven to continue the log here */
 
 	struct {
 		uint64_t entries, bytes; /* applied since the last snapshot */
 		size_t last_size;
-		bool unfinished;  /* ops->snapshot has to go on */
-		bool taken;	  /* since the opening; natsd-raft forgets postponed snapshots when it ends */
-		bool premature;	  /* natsd-raft has forgotten a commit, and ignores snapshots beyond those it knows */
-		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
+		bool unfinished; /* ops->snapshot has to be called again */
+		/* A snapshot was taken since the group was last opened.  A restart of natsd-raft
+		 * loses snapshots that it had postponed. */
+		bool taken;
+		/* natsd-raft's commit index is behind the entries received here, and it ignores a
+		 * snapshot beyond that index. */
+		bool premature;
+		/* The snapshot at log index `index`.  It is sent once the lane's commit number
+		 * `commit` is durable. */
+		struct buf state;
 		uint64_t index, commit;
-		size_t sent; /* of the state, in pieces */
-		uint64_t cut; /* of the store, likewise */
+		size_t sent;  /* bytes of `state` already sent to natsd-raft */
+		uint64_t cut; /* the store's checkpoint that must finish before `state` is sent */
 		struct timer timer;
 	} compaction;
 };
 
 /* ---- group.c ---- */
 
-void group_init(struct group *, struct jetstream *); /* it is closed */
+void group_init(struct group *, struct jetstream *); /* leaves the group closed */
 void group_open(struct group *, struct str name, const struct group_opening *);
-void group_close(struct group *); /* the log goes on without natsd-js; a closed group is fine */
+/* group_close - detaches natsd-js from the log, which natsd-raft keeps running.  Does nothing if
+ * the group is closed. */
+void group_close(struct group *);
 void group_delete(struct jetstream *, struct str name);
-void group_prune(struct jetstream *, struct str kept); /* all others that this process never opened */
-bool groups_are_open(const struct groups *); /* the running natsd-raft was told of all */
+/* group_prune - deletes every log that is not named in `kept` and that this process never
+ * opened. */
+void group_prune(struct jetstream *, struct str kept);
+/* groups_are_open - whether the running natsd-raft has been sent GROUP_OPEN for every group. */
+bool groups_are_open(const struct groups *);
 void group_wake(struct group *);
-void group_resume(struct group *, enum result); /* timer_resume() for the next round of items */
+/* group_resume - schedules applying to continue once the wait that the result names is over. */
+void group_resume(struct group *, enum result);
 void group_compact_soon(struct group *);
 
-/* group_observe - abstains: it gives up the leadership and does not campaign.  An observer that does campaign passes its log on. */
+/* group_observe - limits this member's role.  observer: it must not serve as the leader.  abstains:
+ * it steps down and does not campaign.  An observer that does not abstain is elected only to
+ * replicate its log to the others. */
 void group_observe(struct group *, bool observer, bool abstains);
 
-/* group_reassign - also the members that natsd-raft is to assume if it loses the log. */
+/* group_reassign - updates the account that carries the group's traffic, and the members that
+ * natsd-raft assumes if it loses the log.  joined: this server is now a full member. */
 void group_reassign(struct group *, uint32_t traffic_account, const struct peers *, bool joined);
 
 void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
@@ -164,24 +203,32 @@ bool group_is_current(const struct group *);
 
 /* group_await_backlog - applying was held up: the group is not current until it has applied what is committed now. */
 void group_await_backlog(struct group *);
-bool group_hears_leader(const struct group *); /* it is elected, or has a leader that is not silent */
+/* group_hears_leader - whether this server is the leader, or has recently heard from the leader. */
+bool group_hears_leader(const struct group *);
 
 /* group_owns_entry - this server led the term of the entry that is being applied.  It alone replies and republishes
  * for that entry, whoever leads now. */
 bool group_owns_entry(const struct group *);
 const struct group_peer *group_peer(const struct group *, uint64_t id); /* never NULL */
-struct peers group_peers(const struct group *, unsigned state);		/* with all these bits */
+/* group_peers - the peers that have all the PEER_* bits of `state`. */
+struct peers group_peers(const struct group *, unsigned state);
 
 /* ---- group_lead.c ---- */
 
-/* group_propose - space for an item, to be filled at once.  The group is leading. */
+/* group_propose - proposes an item of `bytes` bytes, which the caller must write at once.  This
+ * server must be the leader. */
 struct wr group_propose(struct group *, enum group_item_type, size_t bytes);
 void group_propose_bytes(struct group *, enum group_item_type, struct str);
 
 enum admission {
-	ADMIT_BULK,    /* whatever clients can cause without end: it may keep all the room in flight taken */
-	ADMIT_RESERVE, /* removals, notes and dead letters, which have a reserve beyond that */
-	ADMIT_MESSAGE, /* like those, and the logs must have credit for it */
+	/* Work that clients can cause without limit; it may use up the whole allowance of bytes in
+	 * flight. */
+	ADMIT_BULK,
+	/* Removals, notes (stream_note.c) and dead letters, which may exceed the limit of
+	 * ADMIT_BULK by a reserve. */
+	ADMIT_RESERVE,
+	/* A stream message: like ADMIT_RESERVE, but the Raft logs must also have space for it. */
+	ADMIT_MESSAGE,
 };
 
 /* group_admit - whether more may be proposed.  WAIT_PEER: ask again when ops->changed is called.
@@ -197,7 +244,7 @@ group_is_drained(const struct group *g)
 /* group_confirm_read - later output also waits until a majority has confirmed the leadership. */
 void group_confirm_read(struct group *);
 
-/* For group.c. */
+/* Internal: only group.c uses these. */
 void group_publish(struct gate *, struct frame_pub *);
 bool group_is_next_own(struct group *, const struct log_item *);
 void group_confirm_own(struct group *);
