@@ -11,35 +11,48 @@
 #include "natsd-js/stream/verdict.h"
 
 enum claim {
-	CLAIM_FULL,	    /* it is fit, or natsd-raft alone has to decide */
-	CLAIM_IMPAIRED,	    /* it applies its log, but another copy may serve better */
-	CLAIM_UNRECONCILED, /* it would have to lead without the ids and removals that it lacks */
-	CLAIM_LOG_ONLY,	    /* it applies nothing, but its log may be the only one that can win */
+	CLAIM_FULL, /* the copy is healthy, or Raft alone is to decide whether it leads */
+	/* The copy applies its log, but has a fault that another copy may not have. */
+	CLAIM_IMPAIRED,
+	/* The copy has fetched messages, but still lacks the leader's message ids and removals. */
+	CLAIM_UNRECONCILED,
+	/* The copy cannot apply its log, but that log may be the only one that can win an
+	 * election. */
+	CLAIM_LOG_ONLY,
 	CLAIM_NONE,
 	CLAIMS
 };
 
 enum contest {
-	CONTEST_UNRIVALLED, /* no better copy is in contact, or it has lately failed to be elected */
+	/* No healthier copy is reachable, or the healthier one has recently failed to be
+	 * elected. */
+	CONTEST_UNRIVALLED,
 	CONTEST_OUTRANKED,
-	/* No leader has been elected for some seconds. */
-	CONTEST_VACANT,		      /* a reconciled member could lead, if it had the log */
-	CONTEST_VACANT_UNRECONCILED, /* only an unreconciled one could */
-	CONTEST_VACANT_ALONE,	      /* no other could */
+	/* In the remaining cases the group has had no leader for some seconds. */
+	CONTEST_VACANT, /* another member with a complete copy could lead, if it had the log */
+	/* Only a member that still lacks message ids and removals could lead. */
+	CONTEST_VACANT_UNRECONCILED,
+	CONTEST_VACANT_ALONE, /* no other member could lead */
 	CONTESTS
 };
 
 enum stance {
-	STANCE_CANDIDATE, /* it campaigns, and serves if it is elected */
-	STANCE_YIELDING,	/* it does not campaign, and serves only until it has handed over */
-	STANCE_RELAY,	/* it campaigns only to pass its log on, and does not serve */
-	STANCE_OBSERVER,	/* it neither campaigns nor serves */
+	STANCE_CANDIDATE, /* the replica campaigns, and serves if it is elected */
+	/* The replica does not campaign.  If it leads, it serves only until another member takes
+	 * over. */
+	STANCE_YIELDING,
+	/* The replica campaigns only to replicate its log to the others, and does not serve. */
+	STANCE_RELAY,
+	STANCE_OBSERVER, /* the replica neither campaigns nor serves */
 };
 
-struct claimant { /* a stream's replica */
+struct claimant { /* the facts about a stream's replica that decide whether it may lead */
 	enum fitness state;
-	enum candidacy candidacy; /* of its stage; full once it is the last resort, none if it has failed */
-	bool is_founder;	  /* it has messages that the group's log does not describe yet */
+	/* What the copy's sync stage allows; but CANDIDACY_FULL once it has to lead as the last
+	 * resort, and CANDIDACY_NONE if the replica has failed. */
+	enum candidacy candidacy;
+	/* The group began from this copy, whose messages the Raft log does not describe yet. */
+	bool is_founder;
 };
 
 enum claim candidacy_claim(struct claimant);

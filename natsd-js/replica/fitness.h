@@ -16,13 +16,16 @@
 
 struct replica;
 
-/* fitness_of - at this moment; also of a stream without peers.  *reason, if asked for, is borrowed from the stream. */
+/* fitness_of - the present health of the local copy of a stream, replicated or not.  If `reason` is
+ * not NULL, it gets a text that is borrowed from the stream. */
 enum fitness fitness_of(const struct js_stream *, const char **reason);
 
-/* fitness_has_fetched_most - all these servers catch up without a leader, and this one has come furthest. */
+/* fitness_has_fetched_most - whether the group has long had no leader, all the given servers are
+ * still catching up, and this copy has the highest last sequence. */
 bool fitness_has_fetched_most(const struct replica *, const struct peers *);
 
-/* fitness_may_lead - by the stage of a stream's replica. */
+/* fitness_may_lead - whether the sync stage (sync.h) of a stream's replica allows it to lead
+ * now. */
 bool fitness_may_lead(const struct replica *);
 
 struct fitness_report {
@@ -34,31 +37,41 @@ struct fitness_report {
 	struct loss_match losses;
 };
 
-struct standing { /* of a stream's replica */
-	enum fitness state;    /* that it acts on: a brief spell of some states does not count */
-	int64_t differs_since; /* fitness_of has given another one; 0: it has not */
-	int64_t fit_at;	       /* when it last was */
+struct standing { /* the health of a stream's replica, as it is acted on and reported */
+	/* The result of fitness_of, except that some faults count only after they have lasted a
+	 * while. */
+	enum fitness state;
+	int64_t differs_since; /* since when fitness_of has differed from `state`; 0: it agrees */
+	int64_t fit_at;	       /* when `state` last was FITNESS_FIT */
 	int64_t gives_way_at, report_at;
-	uint64_t unlisted; /* see loss_match_write */
-	bool reported_lag; /* its last report has said that it lacks entries */
+	uint64_t unlisted; /* where the next report continues its list of lost messages */
+	bool reported_lag; /* the last report said that this copy lacks log entries */
 	enum { GETS_ANSWERED, GETS_AS_LEADER, GETS_NONE } direct_gets;
-	struct call poll; /* of the members that do not report their losses */
+	/* Request for the stream state of members that do not report their lost messages. */
+	struct call poll;
 };
 
-struct rival { /* a better copy */
-	int64_t passed_over_until, span; /* it was not elected, so this replica may lead meanwhile */
+struct rival { /* back-off for a healthier copy that fails to become the leader */
+	/* Until when the healthier copy is ignored so that this replica may lead, and that period's
+	 * length in ns. */
+	int64_t passed_over_until, span;
 };
 
-/* fitness_review - draws the consequences for a stream's replica or, after that, for a consumer's.
- * fitness_tend - also reports, and asks for repair.  It is due for all replicas while the cluster's `fitness_due` is set. */
+/* fitness_review - updates whether the replica campaigns and answers direct gets.  Review a
+ * stream's replica before those of its consumers.
+ * fitness_tend - also sends the health report and asks for repair.  It is called for all replicas
+ * while the cluster's `fitness_due` is set. */
 void fitness_review(struct replica *);
 void fitness_tend(struct replica *);
 
 void fitness_take_report(struct request *, void *cluster);
-struct fitness_report fitness_of_peer(const struct asset *stream, uint64_t peer); /* the asset may be NULL */
+/* fitness_of_peer - the peer's latest report, or FITNESS_FIT if it has none that is still valid.
+ * `stream` may be NULL. */
+struct fitness_report fitness_of_peer(const struct asset *stream, uint64_t peer);
 
-/* fitness_lag - the messages that a member's copy is behind by its own report: behind this one or, without a leader, behind the
- * fullest.  At least 1 while it lacks any entry. */
+/* fitness_lag - how many messages the peer's copy is behind, by its own report.  The reference is
+ * this copy or, without a leader, the most advanced one.  At least 1 while the peer lacks any log
+ * entry. */
 uint64_t fitness_lag(const struct replica *stream, uint64_t peer);
 
 /* fitness_last_repairable - the highest lost sequence that another member may hold; 0: none. */

@@ -16,20 +16,20 @@
  *	replica_answer.c	replies to its creation and updates
  *	stream_log.c		the leader's proposals; stream_apply.c: committed items
  *	stream_note.c		configuration and expiry, at the same place of the log for all
- *	consumer_log.c		both, for a consumer; ledger.h: the committed state
+ *	consumer_log.c		a consumer's log items; ledger.h: the committed state
  *	consumer_founding.c	the state of a consumer that has served alone, for its first log
  *	consumer_saving.c	a consumer's state goes to the server that makes a backup
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	sync.h			the stages in which a copy becomes equal to its leader's
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	reconcile.h		what a copy that has fetched messages still needs to equal the others
- *	copy_audit.c			compares digests with the leader
+ *	copy_audit.c		compares digests with the leader
  *	fitness.h		whether the copy can do its job; refetch.c: its repair
  *	replica_check.c		its invariants
  *	letters.h		dead letters, from a consumer's leader to that of their target
  *	log_revival.c		a memory stream whose members have all lost its log
  *	roll_call.c		which members answer now
- *	consumer_sets.c		whether they know consumers that this server does not
+ *	consumer_sets.c		whether members know consumers that this server does not
  *	migrate.c		walks the group to the members that the meta leader wants
  */
 #ifndef NATSD_JS_REPLICA_REPLICA_H
@@ -44,107 +44,158 @@ struct publish;
 
 enum duty {
 	DUTY_FOLLOW,
-	DUTY_RESUME, /* it is subscribed and expects to lead in a moment: requests are parked */
+	/* The replica is subscribed and expects to lead in a moment; requests wait until then. */
+	DUTY_RESUME,
 	DUTY_LEAD,
 };
 
 enum logging {
-	LOGGING_NONE,	 /* the copy has no peers */
-	LOGGING_PARTIAL, /* it has a group, perhaps not open yet, and holds state that the log does not describe */
+	LOGGING_NONE, /* the copy has no peers, and so no Raft log */
+	/* The copy has a Raft group, perhaps not open yet, and holds state that the log does not
+	 * describe. */
+	LOGGING_PARTIAL,
 	LOGGING_WHOLE,
 };
 
-enum start { /* of a consumer: its first sequence */
+enum start { /* whether a consumer has chosen its first sequence */
 	START_CHOSEN,
 	START_OPEN,
-	START_SEEKING,	 /* a task searches for it */
-	START_OVERTAKEN, /* the log has brought it, and that task may still run */
+	START_SEEKING,	 /* a task is searching the stream for the first sequence */
+	START_OVERTAKEN, /* the log has supplied the first sequence; the search may still run */
 };
 
-enum departure { /* from a group */
+enum departure { /* how far a replica has come in leaving its Raft group */
 	DEPARTURE_NONE,
 	DEPARTURE_DRAINING,
-	DEPARTURE_HAS_LEDGER, /* a consumer has also taken the committed state as its own */
+	DEPARTURE_HAS_LEDGER, /* still draining, and the consumer has copied the committed state */
 };
 
-enum tenure { /* of a stream's copy, with its consumers */
-	TENURE_ASSIGNED, /* or not judged yet */
-	TENURE_UNCLEAR,	 /* it follows no assignment, and the other servers are asked for its tombstone */
-	TENURE_ORPHAN,	 /* none has answered */
-	TENURE_ENDING,	 /* it gives up its groups and its identity, and stays as a stream from outside the cluster */
+enum tenure {		 /* whether the cluster still assigns a stream's copy to this server */
+	TENURE_ASSIGNED, /* the copy is assigned here, or has not been checked yet */
+	/* The copy has no assignment, and the other servers are asked whether it was deleted or
+	 * moved. */
+	TENURE_UNCLEAR,
+	TENURE_ORPHAN, /* no server knows of a deletion or move, so the data is kept */
+	/* The copy is dropping its Raft groups and replica records, and stays on disk like a single
+	 * server's stream. */
+	TENURE_ENDING,
 };
 
-enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP_DOWN_OFFERED }; /* step_down.c */
+/* The stages of giving up the leadership; step_down.c describes them. */
+enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP_DOWN_OFFERED };
 
-struct refetch { /* before a repair begins */
+/* Before a damaged copy is fetched again: the check that the leader can read all that replaces
+ * it. */
+struct refetch {
 	struct call call;
-	uint64_t term, from;	       /* that leader can replace all from this lost sequence on; 0: none has said so */
-	uint64_t shared_above;	       /* the losses behind this sequence are those of every copy */
-	uint64_t verified, asked, end; /* how far it has read its messages; is reading; has to */
-	uint64_t leader, span;	       /* of an offline copy: who reads, and how many sequences at a time */
+	/* The leader of `term` can replace all messages from the lost sequence `from` on; 0 if no
+	 * leader has said so. */
+	uint64_t term, from;
+	uint64_t shared_above; /* messages lost above this sequence are lost on every copy */
+	/* The sequences up to which the leader has read its messages, has been asked to, and has
+	 * to. */
+	uint64_t verified, asked, end;
+	/* For an offline copy: the leader that is verifying, and the number of sequences per
+	 * request. */
+	uint64_t leader, span;
 };
 
 struct stream_log {
-	/* Stored. */
-	uint64_t failed;     /* message entries that got no sequence: those of broken batches */
-	uint64_t noted_term; /* of the leader whose notes order the configuration; 0: the meta log does */
-	uint64_t configured; /* index of the meta log that has the last noted configuration, and the first consumers */
-	uint64_t member;     /* this server's peer id when it last followed its assignment; 0: not known */
-	enum sync_stage stage; /* as far as its rules say */
-	bool replaying;	     /* the store is ahead of the log position */
-	uint64_t replay_next; /* then the first sequence that the log has not given out yet; 0: not known */
+	/* The members from `failed` to `replay_next` survive a restart (replica_keep.c). */
+	/* Number of logged messages that got no sequence because their atomic batch was
+	 * incomplete. */
+	uint64_t failed;
+	/* Term of the leader that puts configuration changes into the stream's log (stream_note.c);
+	 * 0 if they are taken directly from the meta log. */
+	uint64_t noted_term;
+	/* Meta log index that covers the last configuration in the stream's log, and the
+	 * assignments of restored consumers. */
+	uint64_t configured;
+	/* This server's peer id when the copy was last matched to its assignment; 0 if not
+	 * known. */
+	uint64_t member;
+	/* Only partly stored: whether the stage is `unreconciled` (sync.h), and where a truncation
+	 * began. */
+	enum sync_stage stage;
+	bool replaying; /* the entries being applied have messages that the store already holds */
+	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
+	uint64_t replay_next;
 
 	enum tenure tenure;
-	bool was_loaded, was_untied; /* for replica_is_untied */
-	unsigned inquiries;	    /* for its tombstone, while the meta log was current */
-	struct name_walk *released; /* over the consumers, in TENURE_ENDING */
-	uint64_t missed_head; /* the leader has this sequence, although this member's own snapshot begins later; 0: none */
+	/* Whether the replica was loaded from the store, and whether it was marked there as having
+	 * lost its meta log (replica_is_untied). */
+	bool was_loaded, was_untied;
+	/* How often the other servers were asked whether the stream was deleted, while the meta log
+	 * was current. */
+	unsigned inquiries;
+	struct name_walk *released; /* position of orphans_release among the consumers */
+	/* A sequence below this copy's first that the leader still has, from which the repair must
+	 * fetch; 0 if none. */
+	uint64_t missed_head;
 
-	/* Of the leader. */
-	uint64_t config_note, expiry_note; /* the last such proposals */
-	uint64_t last_proposed;	 /* sequence, while the group is not drained */
-	uint64_t barrier;	 /* up to this proposal, any subject may change */
-	bool tracking;		 /* later ones are in `touched` */
+	/* The members from `config_note` to `senders` are maintained by the leader. */
+	/* Numbers of the last proposals of a new configuration, and of an expiry. */
+	uint64_t config_note, expiry_note;
+	uint64_t last_proposed; /* the stream's last sequence, counting the proposals in flight */
+	/* Proposals up to this number may change any subject, so checks that depend on a subject
+	 * wait for them. */
+	uint64_t barrier;
+	bool tracking;		 /* proposals after `barrier` are recorded in `touched` */
 	struct id_table touched; /* hashes of subjects and message ids in flight */
-	struct fifo touches;	 /* proposal u64, hash u64 */
-	struct fifo purges;	 /* filter str32: those with "keep", whose end is not logged yet */
+	/* The entries of `touched` in the order of their proposals: proposal number u64, hash
+	 * u64. */
+	struct fifo touches;
+	/* Filters (str32) of the purges with "keep" whose first remaining sequence is not logged
+	 * yet. */
+	struct fifo purges;
 	LIST_HEAD(, catchup_sender) senders;
 
 	struct {
-		struct fifo items; /* str32 */
+		struct fifo items; /* the log items of the open atomic batch, each a str32 */
 		struct log_position start;
 		uint64_t id, count;
-		bool complete; /* it is being stored */
+		bool complete; /* the batch's last message is committed, and it is being stored */
 	} batch;
-	struct catchup *catchup; /* NULL: none is running */
+	struct catchup *catchup; /* the running fetch of messages from the leader, or NULL */
 	struct reconciliation *reconciliation;
 	struct audit *audit;
 	struct standing standing;
 	struct refetch refetch;
 	struct {
 		struct call call;
-		uint64_t has_up_to; /* a sequence of this copy, since it has left its group */
+		/* After this copy has left its group: the sequence up to which the present leader
+		 * has confirmed that it has the messages. */
+		uint64_t has_up_to;
 	} successor;
-	struct stream_summary summary; /* of a snapshot that is being taken ... */
-	uint64_t summarized;	       /* ... up to this sequence */
+	struct stream_summary summary; /* the contents of the snapshot that is being taken */
+	uint64_t summarized; /* `summary` lists the deleted messages up to this sequence */
 	bool summarizing;
-	uint32_t parking;   /* Requests are parked for so many replicas, of the stream and its consumers. */
-	uint32_t consumers; /* that have a replica here */
-	bool lacks_consumers; /* Others were assigned, or not loaded, when those were last counted. */
-	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
-	uint64_t counted_at; /* the entry of the meta log that was applied then */
-	uint64_t census_term; /* in which a majority of the members knew no others; 0: none */
-	struct name_walk *assigned; /* over the consumers whose assignments a first log waits for */
+	/* How many replicas, of the stream and its consumers, are making requests wait. */
+	uint32_t parking;
+	uint32_t consumers; /* number of the stream's consumers that have a replica here */
+	/* At the last count, some of the stream's consumers were missing or not yet loaded on this
+	 * server. */
+	bool lacks_consumers;
+	uint64_t counted_in; /* the cluster's `currency` at the last host_count_consumers */
+	uint64_t counted_at; /* the meta log's applied index at the last host_count_consumers */
+	/* The term in which a majority of the members knew no consumer that is unknown here; 0 if
+	 * none. */
+	uint64_t census_term;
+	/* Position among the restored consumers, which must all be assigned before the stream's
+	 * first log is opened. */
+	struct name_walk *assigned;
 };
 
 struct replica {
 	struct cluster *cluster;
 	struct js_stream *stream;
-	struct js_consumer *consumer; /* NULL: it is the stream's */
+	struct js_consumer *consumer; /* NULL if this is the replica of the stream itself */
 
-	/* Stored. */
-	int64_t created;   /* of its assignment; with `name`, tells it from a namesake */
-	uint64_t assigned; /* index of the meta log that it has followed */
+	/* The members from `created` to `start` survive a restart (replica_keep.c). */
+	/* Creation time of the assignment.  With the group's `name`, it distinguishes this stream
+	 * or consumer from an earlier one of the same name. */
+	int64_t created;
+	uint64_t assigned; /* meta log index of the assignment that was last carried out */
 	char name[GROUP_NAME_MAX + 1];
 	enum logging logging;
 	enum start start;
@@ -154,36 +205,50 @@ struct replica {
 	enum duty duty;
 	enum departure departure;
 	enum step_down step_down;
-	uint64_t withdrawal; /* of its subscriptions, while it steps down; 0: none */
+	/* While the leader steps down: the number that endpoints_withdraw returned for ending its
+	 * subscriptions; otherwise 0. */
+	uint64_t withdrawal;
 	int64_t resume_until;
-	int64_t leads_since; /* monotonic; see replica_lead_from */
-	int64_t took_over_at; /* its group's at that time, also once it has left the group */
+	int64_t leads_since; /* monotonic; requests that arrived earlier were for another leader */
+	/* The group's `took_over_at` when this replica began to lead, kept after it leaves the
+	 * group. */
+	int64_t took_over_at;
 	struct rival rival;
-	bool parks;	    /* it is counted in its stream's `parking` */
-	bool confirmed;	    /* its assignment is known to have held after the server's start */
-	bool awaits_log;    /* a request depends on proposals in flight */
-	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */
+	bool parks;	 /* requests wait for this replica; counted in its stream's `parking` */
+	bool confirmed;	 /* the assignment is known to be still valid since the server's start */
+	bool awaits_log; /* a request is waiting for proposals in flight to be applied */
+	/* A restart may have interrupted the stream's restore here, so only a peer could have the
+	 * messages. */
+	bool unrestored;
 	bool awaits_restore; /* another server restores the stream, and this copy has not been current yet */
-	bool held_back;	    /* the log has said that a member would ignore a setting of the consumer */
-	bool unannounced;   /* its creation has had no advisory */
+	/* Delivery is stopped because a member does not support a setting of the consumer, and the
+	 * error has been logged. */
+	bool held_back;
+	bool unannounced; /* the advisory of its creation has yet to be published */
 	uint64_t successor, joined_commit, left_commit;
 	int64_t quorum_advised_at;
-	char *failure; /* why it applies nothing; NULL: it does */
+	char *failure; /* why the replica cannot apply its log; NULL if it can */
 	struct timer timer;
 	struct endpoint *endpoints;
-	struct roll_call *roll_call; /* before a consumer is announced, or a stream's census; NULL: none is running */
-	struct founding *founding;   /* a consumer's state is prepared for its first log; NULL: it is not */
-	struct saving *saving;	     /* it is being sent for a backup; NULL: it is not */
-	struct migration *migration; /* NULL: the members are as assigned */
-	struct letters *letters;     /* that a consumer sends; NULL: none */
-	struct receipts *receipts;   /* of those that a stream has got */
+	/* The running poll of the stream's members, as before a new consumer is confirmed; may be
+	 * NULL. */
+	struct roll_call *roll_call;
+	/* The snapshot that a consumer is preparing to begin its Raft log with; may be NULL. */
+	struct founding *founding;
+	/* The running transfer of a consumer's state for a backup, or NULL. */
+	struct saving *saving;
+	struct migration *migration; /* the running change of the group's members, or NULL */
+	struct letters *letters;     /* the dead letters that a consumer is sending, or NULL */
+	/* A stream's record of the dead letters that it has stored, so that none is stored
+	 * twice. */
+	struct receipts *receipts;
 	union {
 		struct stream_log log;
 		struct ledger ledger;
 	};
 };
 
-/* For the log. */
+/* printf format and arguments that name a replica in log messages. */
 #define REPLICA_FMT "%s '%s > %s%s%s'"
 #define REPLICA_ARG(r)                                                                             \
 	(r)->consumer == NULL ? "stream" : "consumer", STREAM_ARG((r)->stream),                    \
@@ -195,7 +260,8 @@ replica_has_log(const struct replica *r)
 	return (r->logging != LOGGING_NONE);
 }
 
-/* replica_is_assigned - false: it serves nothing, and an asset of its name is not its own. */
+/* replica_is_assigned - false for a suspected or declared orphan.  Such a copy serves nothing, and
+ * a catalogue entry of the same name does not refer to it. */
 static inline bool
 replica_is_assigned(const struct replica *r)
 {
@@ -214,7 +280,7 @@ replica_rules(const struct replica *stream)
 	return (sync_rules(stream->log.stage));
 }
 
-/* replica_at_work - a death from now on counts against its stream or consumer. */
+/* replica_at_work - from now on, a crash of natsd-js is blamed on this stream or consumer. */
 static inline void
 replica_at_work(const struct replica *r, enum work work)
 {
@@ -226,120 +292,166 @@ replica_at_work(const struct replica *r, enum work work)
 
 /* ---- replica.c ---- */
 
-struct replica *replica_new(struct js_stream *, struct js_consumer *); /* it follows */
-void replica_free(struct replica *);   /* its log and stored state stay */
-/* replica_delete - removes those, before its stream or consumer is deleted.  Without `announce` it stops leading. */
+/* replica_new - creates a follower for the consumer or, if that is NULL, for the stream. */
+struct replica *replica_new(struct js_stream *, struct js_consumer *);
+void replica_free(struct replica *); /* keeps the Raft log and the stored state */
+/* replica_delete - removes the Raft log and stored state of a replica whose stream or consumer is
+ * about to be deleted.  Without `announce` it first stops leading, so that no advisory is
+ * published. */
 void replica_delete(struct replica *, bool announce);
-void replica_retire(struct replica *); /* it stops taking part; its messages stay */
+/* replica_retire - stops the replica from serving and leading, and keeps its messages. */
+void replica_retire(struct replica *);
 
-/* replica_set_tenure - of a stream's.  replica_withdraw - draws the consequences of that for one of its consumers.
- * replica_release - frees one that is not assigned, with its log and its stored state.  A consumer keeps what its
- * log has committed. */
+/* replica_set_tenure - sets whether a stream's copy is assigned here, and withdraws it if not.
+ * replica_withdraw - takes an unassigned stream, or one of its consumers, out of service.
+ * replica_release - frees an unassigned replica, and deletes its Raft log and its stored record.  A
+ * consumer keeps what its log has committed. */
 void replica_set_tenure(struct replica *, enum tenure);
 void replica_withdraw(struct replica *);
 enum result replica_release(struct replica *);
 
-/* successor_ask - the leader of a stream that this copy has left.  A good answer unsettles the asset.
- * successor_write_time - that leader's part of it.  false: it has to be asked again. */
+/* successor_ask - for a copy that has left its group: asks the stream's present leader whether it
+ * has all of the copy's messages.  If it does, the copy is considered for deletion again.
+ * successor_write_time - on the leader: adds the timestamp of message `seq` to the reply.  Returns
+ * false if the message cannot be read yet. */
 void successor_ask(struct replica *);
 bool successor_has_all(const struct replica *);
 bool successor_write_time(struct json_out *, const struct replica *, uint64_t seq);
 
-/* replica_may_set_aside - it is a stream's, in files.  A stream in memory may go on from any copy.
- * replica_set_aside - such a copy is of another history than its leader's, and becomes an orphan for good. */
+/* replica_may_set_aside - true for the assigned, readable copy of a file stream.  A memory stream
+ * may continue from any copy.
+ * replica_set_aside - permanently makes such a copy an orphan, because its contents contradict the
+ * leader's. */
 bool replica_may_set_aside(const struct replica *);
 void replica_set_aside(struct replica *, const char *why);
 
-struct asset *asset_of(const struct replica *);	     /* NULL: the catalogue has none, or it is not assigned */
-struct replica *asset_replica(const struct asset *); /* NULL: this server has none that is assigned */
+/* asset_of - the replica's catalogue entry; NULL if there is none, or the replica is not assigned
+ * here. */
+struct asset *asset_of(const struct replica *);
+/* asset_replica - the local replica of a catalogue entry; NULL if there is none, or only an
+ * orphan. */
+struct replica *asset_replica(const struct asset *);
 
-/* replica_assign - follows its assignment.  created: the asset is new. */
+/* replica_assign - joins, updates or leaves the Raft group as the assignment requires.  created:
+ * the stream or consumer is new. */
 enum result replica_assign(struct replica *, const struct assignment *, bool created);
-const struct assignment *replica_assignment(const struct replica *); /* NULL: none is applied */
-void replica_unsettle(struct replica *); /* it follows its assignment again soon */
+/* replica_assignment - the replica's committed assignment, or NULL. */
+const struct assignment *replica_assignment(const struct replica *);
+/* replica_unsettle - queues the replica to be matched to its assignment again. */
+void replica_unsettle(struct replica *);
 
-/* replica_lead_from - requests that arrived before that time were for another leader, or for a namesake. */
+/* replica_lead_from - records that requests that arrived before `at` were meant for another leader,
+ * or for an earlier stream or consumer of the same name. */
 void replica_lead_from(struct replica *, int64_t at);
 void replica_set_duty(struct replica *, enum duty);
 void replica_set_logging(struct replica *, enum logging);
 void replica_due(struct replica *, int64_t at);
-void replica_resume(struct replica *, enum result); /* timer_resume() for the same timer */
+/* replica_resume - sets the replica's timer to fire once the wait that the result names is over. */
+void replica_resume(struct replica *, enum result);
 void replica_update_parking(struct replica *);
 void replica_group_changed(struct replica *);
-void replica_confirm(struct replica *); /* the meta log is current, and has its assignment */
+/* replica_confirm - records that the replica's assignment is still valid, so that a copy without
+ * peers may serve. */
+void replica_confirm(struct replica *);
 void replica_lose_log(struct group *);
-void replica_track_logged(struct replica *, const struct log_item *); /* after it is applied */
-void replica_sync(struct replica *stream, enum sync_event); /* moves it to the next stage */
-void replica_replay(struct replica *); /* applies snapshot and log again */
-void replica_open_offline(struct replica *, const struct membership *); /* its log votes, and nothing is applied */
+/* replica_track_logged - called after each applied item.  Notes that the log now describes the
+ * replica's state, and schedules compaction after a snapshot item. */
+void replica_track_logged(struct replica *, const struct log_item *);
+/* replica_sync - moves the copy to the sync stage (sync.h) that follows from the event. */
+void replica_sync(struct replica *stream, enum sync_event);
+/* replica_replay - reopens the Raft group, so that its snapshot and log are applied again. */
+void replica_replay(struct replica *);
+/* replica_open_offline - opens the Raft group of an offline copy, so that it votes.  Nothing is
+ * applied. */
+void replica_open_offline(struct replica *, const struct membership *);
 
-/* replica_fail - it cannot apply its next item, and must not lead; NULL: it can again. */
+/* replica_fail - records that the replica cannot apply its next item, and so must not lead.  A NULL
+ * `why` clears the failure. */
 void replica_fail(struct replica *, const char *why);
-enum result replica_reject(struct replica *, unsigned op); /* the same for a malformed item */
+/* replica_reject - calls replica_fail for a malformed log item, and returns RESULT_ERROR. */
+enum result replica_reject(struct replica *, unsigned op);
 
 /* replica_is_leaderless - its group has no leader, and has had time to elect one. */
 bool replica_is_leaderless(const struct replica *);
 
 /* ---- step_down.c ---- */
 
-void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
-void step_down_tend(struct replica *);			      /* from its timer */
-void step_down_end(struct replica *);			      /* if it still leads, clients find it again */
+/* replica_step_down - begins to pass the leadership to `successor`, or with 0 to any member. */
+void replica_step_down(struct replica *, uint64_t successor);
+void step_down_tend(struct replica *); /* Advances a step-down.  Called from the replica's timer. */
+/* step_down_end - ends a step-down, and renews the subscriptions if the replica still leads. */
+void step_down_end(struct replica *);
 
 /* replica_leave - at a shutdown: a leader steps down, and a copy without peers withdraws its subscriptions. */
 void replica_leave(struct replica *);
 
 /* ---- replica_keep.c ---- */
 
-/* replicas_load - the stream's own, and those of its consumers unless these are still being loaded.
- * replicas_load_consumers - a slice of the latter. */
+/* replicas_load - loads the stream's replica from the store, and those of its consumers unless the
+ * consumers are still being loaded.
+ * replicas_load_consumers - loads the next slice of the consumers' replicas. */
 void replicas_load(struct js_stream *);
 enum result replicas_load_consumers(struct js_stream *, struct stream_keys_cursor *);
-/* replicas_load_alone - on a single server.  A replicated stream stops being a replica with its first change. */
+/* replicas_load_alone - replaces replicas_load on a server without a cluster.  A replicated stream
+ * stops being a replica when it is first changed there. */
 void replicas_load_alone(struct js_stream *);
-/* replica_is_untied - the meta log that assigned this copy is lost, and no other has confirmed it.  The copy may have
- * taken messages in a history without its stream's deletion, as after a restore of old disks. */
+/* replica_is_untied - whether the meta log that assigned this copy is lost, and no other has
+ * confirmed the copy since.  A recorded deletion of the stream is then not trusted: the copy may
+ * have accepted messages afterwards, as when old disks were restored. */
 bool replica_is_untied(const struct replica *);
-enum result replica_untie_stored(struct stream *); /* stores that mark for a stream that is not loaded, if it is a replica */
-void replica_changed(struct replica *); /* it is written with the commit */
+/* replica_untie_stored - marks the stored replica of a stream that is not loaded as having lost its
+ * meta log. */
+enum result replica_untie_stored(struct stream *);
+/* replica_changed - has the replica's state stored with the lane's next commit. */
+void replica_changed(struct replica *);
 enum result replica_forget(struct replica *);
 
 /* ---- replica_info.c ---- */
 
-void replica_listen(struct replica *); /* subscribes as its duty and configuration ask */
+/* replica_listen - renews the replica's subscriptions to match its role and configuration. */
+void replica_listen(struct replica *);
 void replica_write_cluster(struct json_out *, const struct js_stream *, const struct js_consumer *);
-void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
-const char *replica_log_fault(const struct replica *);	   /* why its group has GROUP_FAILED */
+/* replica_advise - publishes the advisory "leader elected" or, if `elected` is false, "quorum
+ * lost". */
+void replica_advise(const struct replica *, bool elected);
+/* replica_log_fault - the error text for a Raft group with GROUP_FAILED or GROUP_DIVERGED. */
+const char *replica_log_fault(const struct replica *);
 /* replica_peer_lags - the leader finds that member silent, or far behind without being sent what it lacks. */
 bool replica_peer_lags(const struct replica *, uint64_t peer);
-const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
+const char *replica_fault(const struct replica *); /* why it is unhealthy, or NULL */
 
-/* replica_is_held_back - its consumer must not deliver, since a member would ignore a setting.  This is logged once. */
+/* replica_is_held_back - whether the consumer must not deliver, because a member of its group does
+ * not support one of its settings.  Logs the error once. */
 bool replica_is_held_back(struct replica *);
 
-/* ---- replica_diagnosis.c, for the table of a stream's log ---- */
+/* ---- replica_diagnosis.c, for struct stream_log_ops ---- */
 
 bool replica_diagnose(const struct js_stream *, const struct js_consumer *, bool as_input, struct diagnosis *);
 
 /* ---- replica_answer.c ---- */
 
-void answers_send(struct replica *); /* if it leads; they are dropped once another one does */
+/* answers_send - on the leader, replies to the pending create and update requests.  A follower
+ * drops them once another server leads. */
+void answers_send(struct replica *);
 
 /* ---- stream_log.c ---- */
 
 extern const struct stream_log_ops replica_stream_log;
 
-/* stream_log_prepare_lead - reads what the first entries of a term need. */
+/* stream_log_prepare_lead - reads from the store what a new leader needs for its first log entries.
+ * To be repeated until it returns RESULT_OK. */
 enum result stream_log_prepare_lead(struct replica *);
 void stream_log_lead(struct replica *);
 void stream_log_forget_applied(struct replica *);
 
 /* ---- stream_note.c ---- */
 
-/* note_orders_config - a new configuration takes effect by a note, not by the meta log. */
+/* note_orders_config - whether configuration changes take effect through an entry in the stream's
+ * own log (a note), rather than directly from the meta log. */
 bool note_orders_config(const struct replica *);
 
-/* For the stream's table of its log. */
+/* note_propose - on the leader, logs an expiry, the positions of sources, or that a mirror has
+ * caught up.  An operation of struct stream_log_ops. */
 enum result note_propose(struct js_stream *, enum log_note);
 
 /* note_config - the leader proposes the assignment's configuration, if that is new or the term begins. */
@@ -347,13 +459,18 @@ void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
-/* note_precedes - before each item that is no note, which may have to wait until the meta log is followed. */
+/* note_apply - applies a committed note (see stream_note.c).  own: this server proposed it.
+ * note_precedes - called before any other item.  If the item's leader writes no notes, returns
+ * WAIT_PEER once, so that the configuration is taken from the meta log first. */
 enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
-enum result note_apply_summary(struct replica *, struct str note); /* empty: the snapshot has none */
+/* note_apply_summary - applies the note of a snapshot; `note` is empty if the snapshot has none. */
+enum result note_apply_summary(struct replica *, struct str note);
 enum result note_precedes(struct replica *, const struct log_item *);
 void note_tend(struct replica *);
 
-void note_summarize(struct replica *, struct stream_summary *, struct buf *sources); /* after those */
+/* note_summarize - appends a snapshot's note to the source positions that are encoded in
+ * `sources`. */
+void note_summarize(struct replica *, struct stream_summary *, struct buf *sources);
 struct str note_of_summary(const struct stream_summary *);
 
 /* ---- stream_apply.c ---- */
@@ -361,7 +478,8 @@ struct str note_of_summary(const struct stream_summary *);
 extern const struct group_ops stream_group_ops;
 void stream_log_free(struct replica *);
 
-/* stream_store_copy - a message or a gap that the leader has decided. */
+/* stream_store_copy - stores a message under the sequence that the leader gave it; one without a
+ * subject only skips to `seq`.  from_log: it comes from the Raft log, not from a catch-up. */
 enum result stream_store_copy(struct replica *, const struct op_message *, uint64_t seq, bool from_log);
 
 /* ---- consumer_log.c ---- */
@@ -369,14 +487,22 @@ enum result stream_store_copy(struct replica *, const struct op_message *, uint6
 extern const struct consumer_log_ops replica_consumer_log;
 extern const struct group_ops consumer_group_ops;
 
-enum result consumer_log_prepare_lead(struct replica *); /* a slice of that */
+/* consumer_log_prepare_lead - prepares, in slices, the state that consumer_log_lead needs.  Returns
+ * RESULT_OK when done. */
+enum result consumer_log_prepare_lead(struct replica *);
 void consumer_log_lead(struct replica *);
-enum result consumer_log_leave(struct replica *); /* until the open commit has all of its state */
-void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
+/* consumer_log_leave - moves the committed state into the consumer before its log is deleted.
+ * Returns RESULT_OK once the lane's open commit has all of it. */
+enum result consumer_log_leave(struct replica *);
+/* consumer_take_ledger - replaces the consumer's positions and pending deliveries by the committed
+ * ones in the ledger. */
+void consumer_take_ledger(struct js_consumer *, struct ledger *);
 
 /* ---- consumer_saving.c ---- */
 
-/* saving_begin - ignored unless it leads, and while it answers an earlier request.  saving_stop - fine if none runs. */
+/* saving_begin - starts sending the consumer's state to `reply`, for a backup.  Ignored on a
+ * follower, and while an earlier transfer runs.
+ * saving_stop - cancels the transfer, if there is one. */
 void saving_begin(struct replica *, struct str reply, bool in_pieces);
 void saving_stop(struct replica *);
 
@@ -384,23 +510,26 @@ void saving_stop(struct replica *);
 
 struct founding {
 	struct ledger state;
-	uint64_t from; /* the next delivery to be copied into that */
+	uint64_t from; /* sequence of the next pending delivery to copy into `state` */
 	bool encoded;
 	struct buf snapshot; /* empty until all deliveries are copied */
-	/* What has changed since it began. */
-	struct buf lost; /* struct position: deliveries that were copied */
+	/* Changes of the consumer since copying began, which are logged after the snapshot. */
+	struct buf lost; /* array of struct position: deliveries dropped after they were copied */
 	bool moved;
 };
 
-/* founding_advance - a slice of r->founding, which it begins if need be.
- * founding_track - the consumer loses this delivery or, with NULL, its position has moved.  Fine without a founding. */
+/* founding_advance - builds, in slices, the snapshot with which an existing consumer begins a Raft
+ * log (r->founding).
+ * founding_track - records that meanwhile the consumer has dropped this delivery or, with NULL, has
+ * moved its position.  Does nothing if no snapshot is being built. */
 enum result founding_advance(struct replica *);
 void founding_track(struct replica *, const struct position *);
 void founding_free(struct replica *);
 
 /* ---- consumer_start.c ---- */
 
-/* consumer_start - before the replica serves. */
+/* consumer_start - chooses a new consumer's first sequence, once the local copy of its stream is
+ * current.  The replica may serve only after RESULT_OK. */
 enum result consumer_start(struct replica *);
 void consumer_start_is_logged(struct replica *);
 
@@ -409,52 +538,78 @@ void consumer_start_is_logged(struct replica *);
 enum result catchup_to_snapshot(struct replica *, const struct log_item *);
 enum result catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
 enum result catchup_remove(struct js_stream *, uint64_t below, struct buf *ranges, size_t *next_range);
-enum result catchup_give_up(struct replica *, uint64_t last); /* no member has the messages up to that one */
+/* catchup_give_up - logs the messages up to `last` as lost and skips them, because no member has
+ * them. */
+enum result catchup_give_up(struct replica *, uint64_t last);
 void catchup_cancel(struct replica *);
 
 void catchup_take_request(struct request *, void *replica);
 void catchup_stop_sending(struct replica *);
-uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still to be sent */
+/* catchup_lag - the number of messages still to be sent to a peer that is catching up. */
+uint64_t catchup_lag(const struct replica *, uint64_t peer);
 
 /* ---- copy_audit.c ---- */
 
 void audit_tend(struct replica *);
-/* audit_ask - for a digest; it ends the body.  The part of the replies is `last`. */
+/* audit_ask - asks the group for the digest of the messages `first` to `last`.  Completes and sends
+ * `body`, which the caller has begun.  call_part() of each reply is `last`. */
 void audit_ask(const struct replica *, const struct call *, uint64_t first, uint64_t last, struct json_out *body);
 void audit_take_request(struct request *, void *replica);
-bool audit_leader_evicts(const struct js_stream *); /* These two are operations of struct stream_log_ops. */
+/* audit_leader_evicts - whether this follower can expect its leader to evict old messages when
+ * space is short here.  audit_ask_to_evict requests that. */
+bool audit_leader_evicts(const struct js_stream *);
 void audit_ask_to_evict(struct js_stream *);
-/* audit_slice_end - of the longest slice from `first` on whose digest may be asked for. */
+/* audit_slice_end - the last sequence of the longest range from `first` that one digest may
+ * cover. */
 uint64_t audit_slice_end(const struct stream *, uint64_t first);
-uint64_t audit_slice_span(uint64_t messages, uint64_t bytes); /* its sequences, in a stream of that size */
+/* audit_slice_span - how many sequences one digest may cover in a stream of that size. */
+uint64_t audit_slice_span(uint64_t messages, uint64_t bytes);
 void audit_free(struct replica *);
 
 /* ---- refetch.c ---- */
 
-void refetch_ask(struct replica *); /* whether the leader has what this copy has lost; fine if that is nothing */
+/* refetch_ask - asks the leader whether it has what this copy has lost.  Does nothing if nothing is
+ * lost. */
+void refetch_ask(struct replica *);
 void refetch_begin(struct replica *, uint64_t from);
-void refetch_resume(struct replica *, uint64_t from); /* after it is loaded; 0: none was running */
-bool refetch_tend(struct replica *);		      /* true: a slice of a repair has run */
+/* refetch_resume - continues, after loading, a repair from sequence `from`; 0 means that none was
+ * running. */
+void refetch_resume(struct replica *, uint64_t from);
+/* refetch_tend - begins or continues the truncation for a repair.  Returns false if there is
+ * nothing to do. */
+bool refetch_tend(struct replica *);
 
-/* refetch_discards - it is an offline copy of that asset, and its leader has shown that it can replace it.
- * refetch_adopt - for each assignment that is applied: such a copy gets back the replica that it lost with its state. */
+/* refetch_discards - whether this offline copy is to be deleted now, because its leader has shown
+ * that it can replace it.
+ * refetch_adopt - called for each applied assignment.  Recreates the replica of an offline copy
+ * that has lost its stored state. */
 bool refetch_discards(const struct replica *, const struct asset *);
 void refetch_adopt(const struct asset *);
 
 /* ---- replica_check.c ---- */
 
-void replica_check(const struct replica *); /* builds with kill points check more */
+/* replica_check - ends natsd-js if the replica violates an invariant.  Builds with kill points
+ * check more. */
+void replica_check(const struct replica *);
 
 /* ---- consumer_sets.c, for the replica of a stream ---- */
 
-bool census_knows_consumers(const struct replica *); /* no other member has confirmed one that is unknown here */
+/* census_knows_consumers - whether this server knows every consumer of the stream whose creation
+ * has been confirmed to a client. */
+bool census_knows_consumers(const struct replica *);
 uint64_t census_last_assigned(const struct replica *);
-void census_tend(struct replica *, bool repeat); /* repeat: even if the members have agreed in this term */
+/* census_tend - asks the members, when needed, whether they know newer consumer assignments.  With
+ * `repeat` it asks even if they have agreed in this term. */
+void census_tend(struct replica *, bool repeat);
 
 /* ---- log_revival.c ---- */
 
-enum result revival_advance(struct replica *);		  /* before an elected replica serves */
-uint64_t revival_last_used(const struct replica *stream); /* by its messages or consumers; 0 unless it has lost its log */
+/* revival_advance - recovers a memory stream whose members have all lost its log.  An elected
+ * replica serves only after RESULT_OK. */
+enum result revival_advance(struct replica *);
+/* revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
+ * unless the stream has lost its log. */
+uint64_t revival_last_used(const struct replica *stream);
 
 /* ---- roll_call.c ---- */
 
@@ -463,19 +618,28 @@ struct roll_call {
 	uint64_t meta_index;
 	int64_t ask_at, interval;
 	struct peers present;
-	struct peers counted; /* those that have said `assigned` */
-	uint64_t term;	      /* of the stream's group, when it began */
-	uint64_t last_seq, applied, assigned; /* of the stream, its log and census_last_assigned: the highest answers */
-	uint64_t used;			      /* likewise, of revival_last_used */
-	uint64_t fullest, fullest_seq;	      /* the peer with the highest last_seq, of those that say `used` and can lead */
+	struct peers counted; /* the peers whose reply had the JSON member "assigned" */
+	uint64_t term;	      /* term of the stream's group when the roll call began */
+	/* The highest values in the replies: the stream's last sequence, its log's applied index,
+	 * and census_last_assigned(). */
+	uint64_t last_seq, applied, assigned;
+	uint64_t used; /* the highest revival_last_used() in the replies */
+	/* Among the peers that have lost the log and can lead, the one with the highest last
+	 * sequence, and that sequence. */
+	uint64_t fullest, fullest_seq;
 	struct call question;
 };
 
-/* roll_call_poll - the answers of the stream's servers that have followed the meta log up to that index.  The replica's
- * assignment is applied.  Its timer fires for each answer, and when it is time to poll again. */
+/* roll_call_poll - starts or continues polling the stream's servers, and returns the replies so
+ * far.  A server replies once it has applied the meta log up to `meta_index`.  The replica must
+ * have a committed assignment.  Its timer fires for each reply, and when it is time to call this
+ * again. */
 const struct roll_call *roll_call_poll(struct roll_call **, struct replica *, uint64_t meta_index);
-const struct roll_call *roll_call_poll_members(struct replica *stream); /* in this term, also those that are behind */
-void roll_call_end(struct roll_call **); /* also of none */
+/* roll_call_poll_members - like roll_call_poll, but members that are behind with the meta log reply
+ * too, and only replies of the present term count. */
+const struct roll_call *roll_call_poll_members(struct replica *stream);
+/* roll_call_end - frees the roll call, if there is one, and sets the pointer to NULL. */
+void roll_call_end(struct roll_call **);
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 
 /* ---- migrate.c ---- */

@@ -10,50 +10,71 @@
 #include <stdbool.h>
 
 enum sync_stage {
-	SYNC_BACKLOG, /* it applies its log, and has not been current since its start or the last stage */
+	/* The copy applies its log, and has not caught up since the start or the previous stage. */
+	SYNC_BACKLOG,
 	SYNC_LIVE,
-	SYNC_TRIM,	  /* it has all messages of a leader's snapshot, and removes those that the snapshot lacks */
-	SYNC_CUT,	  /* it removes its messages from the first bad one on */
-	SYNC_CUT_FAILS,	  /* the last attempt at that met an error, so only requests that free space are served */
-	SYNC_FETCH,	  /* it gets messages that the log no longer has */
-	SYNC_IDS,	  /* and the ids within the duplicate window */
-	SYNC_GAPS,	  /* and the sequences that the leader has removed, all at one moment */
-	SYNC_REMOVE,	  /* it removes those */
-	SYNC_REPLAY,	  /* it applies its log up to that moment, without those */
-	SYNC_FULL,	  /* it waits for disk space, and asks for the leader's removals; it still is what its log has made it */
-	SYNC_ROOM_GAPS,	  /* the same for an unreconciled copy */
-	SYNC_ROOM_REMOVE, /* it removes those, ahead of its log */
-	SYNC_DISCARD,	  /* it is offline, and is deleted so that it can be fetched anew */
+	/* The copy has all messages of a leader's snapshot, and removes those that the snapshot
+	 * lacks. */
+	SYNC_TRIM,
+	SYNC_CUT, /* the copy removes its messages from the first lost or differing one on */
+	/* The last attempt at SYNC_CUT failed, so only requests that free space are served. */
+	SYNC_CUT_FAILS,
+	SYNC_FETCH,  /* the copy fetches from the leader the messages that the log no longer has */
+	SYNC_IDS,    /* the copy fetches the message ids within the duplicate window */
+	SYNC_GAPS,   /* the copy fetches the list of sequences that the leader has removed */
+	SYNC_REMOVE, /* the copy removes the sequences listed in SYNC_GAPS */
+	/* The copy applies its log up to where the leader made the list of SYNC_GAPS, skipping the
+	 * listed messages. */
+	SYNC_REPLAY,
+	/* The disk is full, and the copy asks for the leader's removals to make room.  It still
+	 * matches its position in the log. */
+	SYNC_FULL,
+	SYNC_ROOM_GAPS, /* like SYNC_FULL, for a copy that may not match its log position */
+	/* To make room, the copy applies the leader's removals ahead of its log. */
+	SYNC_ROOM_REMOVE,
+	SYNC_DISCARD, /* the copy is offline, and is deleted so that it can be fetched anew */
 	SYNC_STAGES
 };
 
 enum sync_event {
-	SYNC_DONE,	     /* the work of the stage is */
-	SYNC_FAILED,	     /* or it cannot be done at present */
-	SYNC_REOPENED,	     /* its group, so only what is stored remains */
-	SYNC_GOT_SNAPSHOT,   /* and has all its messages */
-	SYNC_LACKS_MESSAGES, /* before a snapshot or an entry */
-	SYNC_LACKS_REMOVALS, /* damage has destroyed their record, or it was stored as unreconciled */
-	SYNC_LACKS_ROOM,     /* its disk is full, and the leader has removed messages that it still holds */
-	SYNC_DIFFERS,	     /* by its digest or by a loss, and the leader has all from there on */
-	SYNC_UNREADABLE,     /* as a whole, and the leader has all */
-	SYNC_NOBODY_TO_ASK,  /* it has to lead, or its leader is a nats-server */
+	SYNC_DONE, /* the work of the present stage is finished */
+	SYNC_FAILED, /* the work of the present stage cannot be done now */
+	SYNC_REOPENED, /* the Raft group was reopened or reset, so only stored progress remains */
+	SYNC_GOT_SNAPSHOT, /* a leader's snapshot has arrived, and the copy has all its messages */
+	SYNC_LACKS_MESSAGES, /* a snapshot or log entry shows that the copy lacks messages */
+	/* Damage has destroyed the record of removed messages, or the copy was loaded with its
+	 * reconciliation unfinished. */
+	SYNC_LACKS_REMOVALS,
+	SYNC_LACKS_ROOM, /* the disk is full, and the copy holds messages that the leader removed */
+	/* The copy has a differing digest or has lost messages, and the leader has all messages
+	 * from there on. */
+	SYNC_DIFFERS,
+	SYNC_UNREADABLE, /* the whole copy is unreadable, and the leader can replace it */
+	/* No leader can supply ids and removals: this copy has to lead, or its leader is a
+	 * nats-server. */
+	SYNC_NOBODY_TO_ASK,
 	SYNC_EVENTS
 };
 
 enum candidacy {
-	CANDIDACY_NONE,	       /* it is elected only to pass its log on */
-	CANDIDACY_LAST_RESORT, /* likewise, until no other member has been elected for a while */
+	CANDIDACY_NONE, /* the copy may be elected only to replicate its log to the others */
+	/* The copy may serve as the leader only after no other member has been elected for a
+	 * while. */
+	CANDIDACY_LAST_RESORT,
 	CANDIDACY_FULL,
 };
 
 struct sync_rules {
 	const char *name;
-	bool applies;	   /* the entries of its log */
-	bool answers_gets; /* direct ones, as a follower */
+	bool applies;	   /* the copy applies the entries of its log in this stage */
+	bool answers_gets; /* the copy answers direct gets as a follower */
 	bool snapshots;
-	bool complete;	   /* it has all messages and ids up to its place in the log, and needs no other copy */
-	bool unreconciled; /* it may differ from a copy that has applied the whole log; this is stored */
+	/* The copy has all messages and ids up to its position in the log, and needs no other
+	 * copy. */
+	bool complete;
+	/* The copy may differ from one that has applied the whole log.  This fact survives a
+	 * restart. */
+	bool unreconciled;
 	enum candidacy candidacy;
 };
 
