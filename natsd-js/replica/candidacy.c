@@ -8,8 +8,10 @@
 #define WATCH STANCE_OBSERVER
 
 /*
- * An impaired copy fills a vacancy, since a better one may be unable to win: its log is shorter, or its natsd-js is away.
- * A relay between two unreconciled copies would only restart their wait for a better leader.
+ * How a replica takes part in elections, by its own state (rows) and that of the others (columns).
+ * An impaired copy campaigns when there is no leader, since a better copy may be unable to win: its
+ * log is shorter, or its natsd-js is down.  An unreconciled copy does not relay its log to another
+ * unreconciled one, as that election would only restart their wait for a better leader.
  */
 /* clang-format off */
 static const enum stance stances[CLAIMS][CONTESTS] = {
@@ -28,7 +30,9 @@ candidacy_stance(enum claim claim, enum contest contest)
 	return (stances[claim][contest]);
 }
 
-/* Raft itself keeps a copy that is behind or cut off from leading, and needs it to campaign.  No other member can lead before the founder. */
+/* A copy that is merely behind or cut off keeps its full claim: Raft itself stops it from winning,
+ * and needs it to campaign.  So does a founder, the only copy with the stream's first messages,
+ * since no other member can lead before it has. */
 enum claim
 candidacy_claim(struct claimant c)
 {

@@ -1,5 +1,6 @@
 /*
- * A replicated consumer: the leader's changes go into the log, and the log into every member's ledger.
+ * A replicated consumer.  The leader's changes go into the Raft log, and every member applies the
+ * log to its ledger, the consumer's committed state.
  */
 #include "config.h"
 
@@ -20,9 +21,9 @@ is_leading(const struct js_consumer *c)
 	return (consumer_is_replicated(c) && c->replica->group.leading && c->replica->duty == DUTY_LEAD);
 }
 
-/* ---- into the log ---- */
+/* ---- proposing the leader's changes ---- */
 
-/* ledger.h describes what follows the time. */
+/* Proposes an OP_DELIVERED item.  ledger.h describes the optional fields after the time. */
 static void
 log_delivered(const struct proposal *p, struct position at, uint64_t attempt, int64_t time)
 {
@@ -47,7 +48,8 @@ log_delivered(const struct proposal *p, struct position at, uint64_t attempt, in
 	group_propose_bytes(&p->consumer->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
-/* alone: only this message, whatever the consumer's policy. */
+/* Proposes an OP_ACKED item.  With `alone` it covers only this message, whatever the consumer's ack
+ * policy. */
 static void
 log_acked(struct js_consumer *c, struct position at, bool alone)
 {
@@ -68,19 +70,21 @@ log_start(struct js_consumer *c, enum op op, uint64_t seq, size_t trailer_bytes)
 	struct wr out = group_propose(&c->replica->group, ITEM_NORMAL, 1 + 8 + trailer_bytes);
 
 	wr_u8(&out, (uint8_t)op);
-	wr_u64(&out, seq < INT64_MAX ? seq : INT64_MAX); /* a snapshot holds no higher one */
+	/* A snapshot cannot encode a sequence above INT64_MAX. */
+	wr_u64(&out, seq < INT64_MAX ? seq : INT64_MAX);
 	return (out);
 }
 
-/* A request for redelivery is logged as a delivery that is overdue. */
+/* Proposes the log item for an acknowledgement.  A request for redelivery is logged as a delivery
+ * that is overdue. */
 static void
 log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 {
 	const struct delivery *d = deliveries_find(&c->progress.open, at.seq);
 
 	if (p->progress.ack == ACK_UP_TO && progress_floor_has_reached(&c->progress, at))
-		return; /* the consumer ignores it, too */
-	/* The client chose both numbers. */
+		return; /* already acknowledged; the consumer ignores this ack too */
+	/* Both numbers come from the client, so limit them to what has been delivered. */
 	if (at.seq > c->progress.delivered.seq)
 		at.seq = c->progress.delivered.seq;
 	if (at.number > c->progress.delivered.number)
@@ -121,7 +125,8 @@ record_proposal(const struct proposal *p)
 	}
 }
 
-/* With a key, also its bookmark. */
+/* Logs the consumer's next sequence as OP_SKIP.  With a nonzero ordering `key`, the item also
+ * carries `seq`, the first message that is held back for that key. */
 static void
 record_position(struct js_consumer *c, uint64_t key, uint64_t seq)
 {
@@ -148,7 +153,7 @@ log_pull(struct js_consumer *c, enum op op, struct str reply)
 	wr_bytes(&out, reply.p, reply.n);
 }
 
-/* It asks the meta leader to delete it. */
+/* Asks the meta leader to delete an inactive consumer, and schedules a repetition. */
 static void
 expire(struct js_consumer *c)
 {
@@ -203,7 +208,9 @@ record(struct js_consumer *c, const struct consumer_event *e)
 
 /* ---- taking the lead ---- */
 
-/* If no natsd has logged the bounds, this member knows only the changes of filter that it has seen. */
+/* The committed value of progress.settled_from, which moves when the consumer's filter changes.
+ * Only a natsd leader logs it (l->bounded); otherwise this member relies on the filter changes that
+ * it has seen itself. */
 static uint64_t
 committed_settled_from(const struct js_consumer *c)
 {
@@ -214,7 +221,8 @@ committed_settled_from(const struct js_consumer *c)
 	return (l->filters_hash == c->filters_hash ? l->progress.settled_from : l->progress.next_seq);
 }
 
-/* Replacing the deliveries again would complete an earlier rewrite in one piece. */
+/* Copies the committed state in slices, then waits for a running rewrite of the consumer's stored
+ * deliveries.  Replacing them now would force that rewrite to finish in one turn. */
 static enum result
 copy_ledger(struct replica *r)
 {
@@ -223,7 +231,8 @@ copy_ledger(struct replica *r)
 	return (result == RESULT_OK && r->consumer->rewrite != NULL ? WAIT_STREAM : result);
 }
 
-/* For all that the consumer did before it had this log. */
+/* Whether the consumer has state from before this Raft log, which the leader must log as a
+ * snapshot. */
 static bool
 needs_snapshot(const struct replica *r)
 {
@@ -260,7 +269,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 	consumer_changed(c, 0);
 }
 
-/* consumer_log_prepare_lead has encoded it. */
+/* Proposes the snapshot that consumer_log_prepare_lead has encoded, then the changes made since. */
 static void
 log_snapshot(struct replica *r)
 {
@@ -301,7 +310,8 @@ end_inherited_pulls(struct js_consumer *c, struct ledger *l)
 	ledger_forget_pulls(l);
 }
 
-/* The consumer's timer drops what one slice leaves. */
+/* Drops the pending deliveries of messages below the stream's first sequence.  The consumer's timer
+ * continues if one slice is not enough. */
 static void
 lose_outdated(struct js_consumer *c)
 {
@@ -349,7 +359,7 @@ consumer_log_leave(struct replica *r)
 	return (r->consumer->rewrite == NULL ? RESULT_OK : WAIT_STREAM);
 }
 
-/* ---- out of the log ---- */
+/* ---- applying committed items ---- */
 
 static void
 on_settled(void *replica, uint64_t seq)
@@ -411,7 +421,8 @@ apply_item(struct group *g, const struct log_item *item)
 	return (RESULT_OK);
 }
 
-/* A log that was lost comes again from its start.  Unless that is a snapshot, it builds on an empty ledger. */
+/* A log that was lost is applied again from its start.  Unless it begins with a snapshot, the
+ * committed state (the ledger) has to be cleared first. */
 static enum result
 apply(struct group *g, const struct log_item *item)
 {
@@ -454,7 +465,7 @@ snapshot(struct group *g, struct buf *out)
 
 const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_lose_log };
 
-/* ---- the table ---- */
+/* ---- struct consumer_log_ops ---- */
 
 static struct consumer_log_status
 status(struct js_consumer *c)
@@ -466,7 +477,8 @@ status(struct js_consumer *c)
 	if (!consumer_is_replicated(c))
 		return ((struct consumer_log_status){ &c->progress, c->progress.settled_from,
 		    .provisional = replica_lacks_start(r), .pauses = r->parks });
-	/* A follower that leaves its group has taken the ledger over, and is about to lose it. */
+	/* `followed` is false for a follower that is leaving its group: it has copied the ledger
+	 * into the consumer, and the ledger is about to be freed. */
 	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
 	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
 	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0,

@@ -23,30 +23,43 @@
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
-#define SLICE_MAX	4096u /* sequences */
+#define SLICE_MAX	4096u /* most sequences that one digest covers */
 #define STEP_NS		NS_PER_S
 #define FIRST_PASS_NS	(2 * NS_PER_S)
-#define PASS_NS		(3600 * NS_PER_S) /* between two passes */
-#define ASK_AGAIN_NS	(5 * NS_PER_S) /* a new leader does not answer at once */
-#define EVICTION_NS	(20 * NS_PER_MS) /* from a reply to the next question, while the leader has not evicted yet */
-#define GAPS_NS		10000 /* more for each message, since listing its gaps holds the leader's stream */
+#define PASS_NS		(3600 * NS_PER_S) /* pause between two comparisons of the whole stream */
+/* Time until a request for a digest is repeated; a new leader does not answer at once. */
+#define ASK_AGAIN_NS	(5 * NS_PER_S)
+/* Interval at which a follower that is short of space asks again, while the leader has agreed to
+ * evict old messages and has not done so yet. */
+#define EVICTION_NS	(20 * NS_PER_MS)
+/* Extra pause, per message of the stream, between requests for the leader's removed sequences.
+ * Listing them blocks the leader's stream. */
+#define GAPS_NS		10000
 #define CONFIRMATIONS	3u
 
 struct audit {
 	int64_t at;
-	uint64_t first, last; /* the slice in question; last 0: the next one from `first` */
-	uint64_t head;	      /* the leader's first sequence, if that is below this member's */
-	uint64_t term;	      /* in which the leader was asked */
-	uint64_t difference;  /* of the two digests */
-	uint64_t seen_at;     /* this member's applied index when it first saw that */
-	unsigned rounds;      /* in which it was seen */
-	uint64_t examined;    /* up to here, a differing slice was compared message by message */
-	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
+	/* The sequences being compared.  If `last` is 0, the next range from `first` is yet to be
+	 * chosen. */
+	uint64_t first, last;
+	uint64_t head;	     /* the leader's first sequence, if that is below this member's */
+	uint64_t term;	     /* the Raft term in which the leader was asked */
+	uint64_t difference; /* XOR of this copy's digest and the leader's */
+	uint64_t seen_at;    /* this member's applied index when it first saw `difference` */
+	unsigned rounds;     /* number of replies that have shown the same `difference` */
+	/* A differing range is compared message by message up to this sequence. */
+	uint64_t examined;
+	/* Followers whose digest equalled this copy's in the last round, including this one. */
+	unsigned agreeing;
 	struct call call;
-	int64_t room_at;      /* when a full follower asks again */
-	int64_t gaps_at;      /* and when it may ask for the gaps too */
-	uint64_t removed;     /* by the leader, when it last did */
-	enum { LEADER_EVICTS, LEADER_ASKED, LEADER_DECLINES } eviction; /* no reply in time declines too */
+	/* When a follower with a full disk next asks what the leader has removed. */
+	int64_t room_at;
+	int64_t gaps_at; /* earliest time of the next request for the list of removed sequences */
+	/* The leader's count of removed messages when its list of them was last requested. */
+	uint64_t removed;
+	/* Whether the leader evicts old messages to make room for this follower.  A missing reply
+	 * counts as LEADER_DECLINES. */
+	enum { LEADER_EVICTS, LEADER_ASKED, LEADER_DECLINES } eviction;
 };
 
 static uint64_t
@@ -55,7 +68,8 @@ count_removed(const struct stream *stored)
 	return (stream_last_seq(stored) - stream_messages(stored));
 }
 
-/* A slice is small enough for one turn.  0 unless *result is RESULT_OK. */
+/* The digest of the messages `first` to `last`, which must be few enough for one turn.  Returns 0
+ * unless *result is RESULT_OK. */
 static uint64_t
 digest_of(const struct replica *r, uint64_t first, uint64_t last, enum result *result)
 {
@@ -66,7 +80,7 @@ digest_of(const struct replica *r, uint64_t first, uint64_t last, enum result *r
 	return (*result == RESULT_OK ? digest : 0);
 }
 
-/* 0: the stream has no such message, or *result is unfinished. */
+/* The timestamp of message `seq`; 0 if it is missing or could not be read, as *result tells. */
 static int64_t
 time_of(const struct replica *r, uint64_t seq, enum result *result)
 {
@@ -88,7 +102,7 @@ audit_ask(const struct replica *r, const struct call *call, uint64_t first, uint
 	call_send(call, str_of(subject), last, call_body_end(body));
 }
 
-/* ---- the other members ---- */
+/* ---- answering a request for a digest ---- */
 
 void
 audit_take_request(struct request *rq, void *replica)
@@ -103,7 +117,9 @@ audit_take_request(struct request *rq, void *replica)
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
-	if (r->duty != DUTY_LEAD) { /* the asker sends its digest once it has seen a difference */
+	/* A follower only confirms an equal digest, which the requester includes once it has seen a
+	 * difference from the leader. */
+	if (r->duty != DUTY_LEAD) {
 		if (pick(body, "digest").kind == JSON_NUMBER && pick_u64(body, "digest") == digest_of(r, first, last, &result) &&
 		    result == RESULT_OK)
 			request_reply(rq, STR_NONE, STR("{\"agrees\":true}"));
@@ -112,7 +128,9 @@ audit_take_request(struct request *rq, void *replica)
 	if (pick_bool(body, "outvoted") && r->step_down == STEP_DOWN_NONE)
 		replica_step_down(r, 0);
 	digest = digest_of(r, first, last, &result);
-	if (result != RESULT_OK || (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
+	/* A leader that has lost messages is no reference: its limits may have kept messages that
+	 * the followers removed. */
+	if (result != RESULT_OK || (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify")))
 		return;
 	time = pick_bool(body, "time") ? time_of(r, last, &result) : 0;
 	if (is_unfinished(result))
@@ -123,7 +141,8 @@ audit_take_request(struct request *rq, void *replica)
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
 	json_ku64(&j, "removed", count_removed(r->stream->stored));
 	json_ku64(&j, "messages", stream_messages(r->stream->stored));
-	json_ku64(&j, "applied", js_stream_is_busy(r->stream) ? 0 : r->group.applied.index); /* a removal may be unfinished */
+	/* A busy stream reports 0, since it may not have finished an applied removal. */
+	json_ku64(&j, "applied", js_stream_is_busy(r->stream) ? 0 : r->group.applied.index);
 	json_kbool_oe(&j, "evicts", evicts);
 	json_ku64_oe(&j, "time", (uint64_t)time);
 	request_reply(rq, STR_NONE, call_body_end(&j));
@@ -164,8 +183,9 @@ take_digest(struct request *rq, void *replica)
 		a->agreeing++;
 		return;
 	}
+	/* A slow read is not a difference, and a copy with lost messages is repaired anyway. */
 	if (is_unfinished(result) || stream_lost(r->stream->stored) > 0)
-		return; /* a slow disk is no difference, and a loss is repaired in any case */
+		return;
 	if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
 		continue_from(a, leader_first);
 		a->head = leader_first;
@@ -192,14 +212,15 @@ audit_slice_end(const struct stream *stored, uint64_t first)
 	return (first + MIN(span - 1, stream_last_seq(stored) - first));
 }
 
-/* false: the pass is over. */
+/* Chooses the next range of sequences to compare.  Returns false at the end of the stream. */
 static bool
 choose_slice(struct stream *stored, struct audit *a)
 {
 	uint64_t first = stream_first_seq(stored), last = stream_last_seq(stored);
 
+	/* An empty copy compares its last sequence, so that it asks the leader too. */
 	if (a->head == 0 && a->first < first)
-		a->first = a->first == 0 && first > last ? last : first; /* an empty copy asks too */
+		a->first = a->first == 0 && first > last ? last : first;
 	if (a->first == 0 || a->first > last)
 		return (false);
 	a->last = audit_slice_end(stored, a->first);
@@ -224,8 +245,9 @@ ask(struct replica *r, struct audit *a)
 	audit_ask(r, &a->call, a->first, a->last, &j);
 }
 
-/* Its time tells a message from any other, while copies of it may differ by a transform that they applied at different
- * moments.  Releases up to 1.1.0 do not say it. */
+/* Compares the leader's timestamp of a message with the local one.  The timestamp identifies a
+ * message, whereas its content may differ if the copies applied a transform at different moments.
+ * natsd up to 1.1.0 sends none. */
 static void
 take_time(struct request *rq, void *replica)
 {
@@ -294,7 +316,8 @@ audit_ask_to_evict(struct js_stream *s)
 {
 	struct audit *a = s->replica->log.audit;
 
-	if (a->eviction == LEADER_EVICTS) /* otherwise the reply to the open question hastens the next one */
+	/* Ask at once, unless a request is open: its reply then schedules the next one. */
+	if (a->eviction == LEADER_EVICTS)
 		a->room_at = s->js->now;
 	replica_due(s->replica, a->room_at);
 }
@@ -320,8 +343,9 @@ take_removals(struct request *rq, void *replica)
 }
 
 /*
- * A follower with a full disk waits at a message, and never reaches the purge behind it that would make room.
- * What the leader has removed is gone for good, so it removes that ahead of its log.
+ * Asks the leader what it has removed.  A follower with a full disk is stuck at a message, and
+ * never reaches a later purge that would make room.  The leader's removals are final, so the
+ * follower may carry them out ahead of its log.
  */
 static void
 ask_for_room(struct replica *r, struct audit *a, int64_t now)
@@ -351,7 +375,9 @@ step(struct replica *r, struct audit *a, int64_t now)
 		a->first = 0;
 		return;
 	}
-	if (r->log.noted_term == a->term) /* the leader is a natsd */
+	/* Only a natsd leader sets noted_term, and only a natsd answers, so it is worth asking
+	 * again. */
+	if (r->log.noted_term == a->term)
 		a->at = now + ASK_AGAIN_NS;
 	ask(r, a);
 }
@@ -379,11 +405,11 @@ audit_tend(struct replica *r)
 		ask_for_room(r, a, now);
 	} else if (now < a->at) {
 		replica_due(r, a->at);
-	} else if (js_stream_is_busy(r->stream)) { /* as after a loss, while its sums are rebuilt */
+	} else if (js_stream_is_busy(r->stream)) { /* for example, rebuilding after a loss */
 		replica_due(r, now + STEP_NS);
 	} else if (group_is_current(&r->group) && !sync_is_fetching(r->log.stage)) {
 		if (a->term != r->group.status.term)
-			a->rounds = 0; /* the next leader may agree, or give no digests */
+			a->rounds = 0; /* the new leader may agree, or may send no digests */
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
 			resolve_difference(r, a, now);
 			return;

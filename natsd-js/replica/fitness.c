@@ -7,16 +7,19 @@
 #include "natsd-js/replica/replica.h"
 
 #define REPORT_LIFE_NS (5 * LAG_REPORT_NS / 2)
-#define ELECTION_NS (1500 * NS_PER_MS) /* that a change of leader may take */
+#define ELECTION_NS (1500 * NS_PER_MS) /* time allowed for a change of leader */
 #define VACANCY_NS (3 * NS_PER_S)
-#define LAST_RESORT_NS (4 * NS_PER_S) /* after which no reconciled member is expected to be elected */
+/* After this long without a leader, a copy that still lacks message ids and removals may lead. */
+#define LAST_RESORT_NS (4 * NS_PER_S)
 #define PASSED_OVER_MIN_NS (2 * NS_PER_S)
 #define PASSED_OVER_MAX_NS (60 * NS_PER_S)
 
 static const struct {
-	const char *name;    /* in reports */
-	int64_t patience_ns; /* until it counts */
-	bool often_shared;   /* by all copies at once, so the reports of the others are awaited before giving way */
+	const char *name;    /* the state's name in reports to other servers */
+	int64_t patience_ns; /* how long the state must last before the replica acts on it */
+	/* The state often hits all copies at once, so the reports of the others are awaited before
+	 * the leadership is given up. */
+	bool often_shared;
 } states[] = {
 	[FITNESS_FIT] = { "fit", 0, false },
 	[FITNESS_UNINFORMED] = { "uninformed", 0, true },
@@ -35,7 +38,7 @@ static const struct {
 	[FITNESS_OFFLINE] = { "offline", 0, false },
 };
 
-/* ---- the verdict ---- */
+/* ---- judging the local copy ---- */
 
 static struct peers
 other_members(const struct replica *r)
@@ -72,7 +75,8 @@ another_can_lead(const struct replica *r, bool even_unreconciled)
 	return (false);
 }
 
-/* Without a majority it goes on waiting, since the member that returns may be reconciled. */
+/* Whether this incomplete copy has to lead because no complete one can.  It keeps waiting while no
+ * majority is reachable, since a member that returns may be complete. */
 static bool
 is_last_resort(const struct replica *r)
 {
@@ -82,7 +86,8 @@ is_last_resort(const struct replica *r)
 	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false));
 }
 
-/* An observer is elected only to pass its log on. */
+/* Having been elected permits a last-resort copy to lead, unless it is an observer, which is
+ * elected only to replicate its log to the others. */
 bool
 fitness_may_lead(const struct replica *r)
 {
@@ -148,7 +153,8 @@ lacks_entries(enum fitness state)
 	return (state == FITNESS_BEHIND || state >= FITNESS_CATCHING_UP);
 }
 
-/* Earlier releases know this subject for a copy that catches up, and also place no consumer on its sender. */
+/* Publishes this copy's state to all servers.  Older natsd releases take any report on this subject
+ * to mean "catching up", so they too place no consumer on the sender. */
 static void
 send_report(struct replica *r)
 {
@@ -207,7 +213,9 @@ fitness_take_report(struct request *rq, void *cluster)
 	report.last_seq = pick_u64(body, "last_seq");
 	report.lost_removals = pick_bool(body, "lost_removals");
 	report.unreconciled = pick_bool(body, "unreconciled");
-	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER) /* a copy that only lags gets further messages from the log */
+	/* A copy that merely lags gets later messages from the log, so its last sequence limits the
+	 * comparison only while it is catching up. */
+	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
 		report.losses = loss_match_report(r->stream->stored, report.losses, body,
 		    report.state == FITNESS_CATCHING_UP ? report.last_seq : UINT64_MAX);
 	arena_free(&memory);
@@ -215,7 +223,8 @@ fitness_take_report(struct request *rq, void *cluster)
 		keep_report(a, &report);
 }
 
-/* The state of a nats-server or an earlier release takes the place of its report. */
+/* Builds a health report from the stream state of a nats-server or an older natsd, which does not
+ * report its lost messages by itself. */
 static void
 take_polled_state(struct request *rq, void *replica)
 {
@@ -264,7 +273,8 @@ fitness_of_peer(const struct asset *stream, uint64_t peer)
 	return ((struct fitness_report){ .peer = peer, .state = FITNESS_FIT });
 }
 
-/* Without a leader, every member that runs is unfit and reports. */
+/* The last sequence against which lag is measured: this copy's or, without a leader, the highest
+ * reported one.  Every running member sends reports while there is no leader. */
 static uint64_t
 fullest_last_seq(const struct replica *r)
 {
@@ -293,7 +303,8 @@ fitness_lag(const struct replica *r, uint64_t peer)
 
 /* ---- comparing copies ---- */
 
-/* Of two damaged copies, the one that holds the last message in which they differ can repair the end of the other. */
+/* Whether the peer's copy is healthier than this one.  Of two damaged copies, the better one holds
+ * the last message in which they differ, since it can repair the other's end. */
 static bool
 has_better_copy(const struct replica *copy, uint64_t peer)
 {
@@ -301,19 +312,22 @@ has_better_copy(const struct replica *copy, uint64_t peer)
 	const struct node *node = node_of(copy->cluster, peer);
 	struct loss_match losses;
 
-	/* Its answer to the poll is awaited, since a nats-server accepts the lead even while it lacks messages. */
+	/* Wait for the peer's reply to poll_silent_members, since a nats-server accepts the
+	 * leadership even while it lacks messages. */
 	if (copy->log.standing.state == FITNESS_DAMAGED && stream_lost(copy->stream->stored) > 0 && report.until == 0 &&
 	    node->cannot_reconcile && !node->dated)
 		return (false);
 	if (report.state != copy->log.standing.state)
 		return (report.state < copy->log.standing.state);
+	/* A copy that has lost its record of removals can get it back only as a follower. */
 	if (report.lost_removals != stream_lost_removals(copy->stream->stored))
-		return (!report.lost_removals); /* only a follower can learn them again */
+		return (!report.lost_removals);
 	losses = loss_match_now(copy->stream->stored, report.losses);
 	return (losses.offers > losses.needs);
 }
 
-/* Until natsd-raft has named the members, one of them is taken to be better. */
+/* Whether a reachable member has a healthier copy.  An unhealthy copy assumes so until natsd-raft
+ * has reported the members. */
 static bool
 is_outranked(const struct replica *r)
 {
@@ -329,7 +343,8 @@ is_outranked(const struct replica *r)
 	return (r->group.peer_count == 0);
 }
 
-/* The members that it does not hear may have a leader and take writes, unless they have announced their shutdown. */
+/* Whether this copy is cut off from enough members to form a quorum, which may then have a leader
+ * and accept writes.  Members that have announced their shutdown do not count. */
 static bool
 is_outnumbered(const struct replica *r)
 {
@@ -360,7 +375,7 @@ fitness_last_repairable(const struct replica *r)
 	return (last);
 }
 
-/* ---- the consequences ---- */
+/* ---- acting on the copy's health ---- */
 
 static void
 update_standing(struct standing *st, enum fitness state, int64_t now)
@@ -385,7 +400,8 @@ is_vacant(const struct group *g)
 	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
 }
 
-/* A member that is only unreconciled may have the messages in its log, and has been elected by then. */
+/* This waits twice LAST_RESORT_NS, so that a member that may lead as the last resort is elected
+ * first: its log may have the missing messages. */
 bool
 fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
 {
@@ -418,7 +434,8 @@ claim_of(const struct replica *r)
 	return (candidacy_claim(c));
 }
 
-/* A better copy that has left a vacancy is passed over for a while, and twice as long each time. */
+/* If a healthier copy exists but the group stays without a leader, that copy is ignored for a
+ * while, twice as long each time. */
 static void
 track_rival(struct rival *x, bool exists, bool has_left_vacancy, int64_t now)
 {
@@ -464,8 +481,9 @@ review_copy(struct replica *r)
 	update_standing(st, state, r->stream->js->now);
 	stream_set_outlook(r->stream->stored, !replica_has_log(r) ? LOSSES_FINAL :
 	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
+	/* A new consumer may have waited for the repair to choose its first sequence. */
 	if (awaited_repair && !stream_awaits_repair(r->stream->stored))
-		js_signal(r->stream->js, WAIT_PEER); /* a new consumer may choose its start */
+		js_signal(r->stream->js, WAIT_PEER);
 	outranked = is_outranked(r);
 	take_stance(r, outranked);
 	st->direct_gets = r->cluster->is_forked || is_outnumbered(r) ? GETS_NONE : outranked ? GETS_AS_LEADER : GETS_ANSWERED;
@@ -482,7 +500,9 @@ fitness_review(struct replica *r)
 		take_stance(r, is_outranked(r));
 }
 
-/* Updates and new consumers pass through the queue of the meta leader's own copy, which may hold them up or refuse them. */
+/* Gives up the meta leadership if the local copy of a stream is stuck and a healthier one exists.
+ * Stream updates and new consumers pass through the queue of the meta leader's own copy, which
+ * would delay or refuse them. */
 static void
 resign_meta_if_stuck(const struct replica *r)
 {
@@ -495,7 +515,9 @@ resign_meta_if_stuck(const struct replica *r)
 		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
-/* A report of lag is taken back, since infos show it.  Others expire, so that copies which recover together hand nothing over. */
+/* A copy that has recovered sends one more report only if it had reported lag, which stream info
+ * shows.  Other reports just expire, so that copies that recover together cause no change of
+ * leader. */
 void
 fitness_tend(struct replica *r)
 {

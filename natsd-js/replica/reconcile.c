@@ -11,17 +11,18 @@
 #define PATIENCE_MOST_NS (16 * NS_PER_S)
 
 struct reconciliation {
-	struct call call; /* open while a reply is awaited ... */
-	uint64_t term;	  /* ... from the leader of this term */
+	struct call call; /* open while the leader's reply is awaited */
+	uint64_t term;	  /* the Raft term in which the leader was asked */
 	int64_t ask_at, patience;
-	uint64_t asked, answered; /* numbers of requests: the last one; the one whose gaps are being received */
+	/* Numbers of the last request sent, and of the request whose reply is being received. */
+	uint64_t asked, answered;
 
 	struct id_cursor cursor;
-	uint64_t process; /* of the leader that has made the cursor */
-	struct fifo ids;  /* received, and not stored yet */
+	uint64_t process; /* identifies the leader's process for which `cursor` is valid */
+	struct fifo ids;  /* message ids that are received and not stored yet */
 
 	struct seq_gaps gaps;
-	size_t next_gap; /* to remove, or to look at */
+	size_t next_gap; /* index in `gaps` of the next range to remove or to check */
 };
 
 /* ---- asking the leader ---- */
@@ -62,7 +63,8 @@ take_reply(struct request *rq, void *replica)
 	struct reconciliation *x = r->log.reconciliation;
 
 	steps_take_bytes(rq->msg.payload.n);
-	if (call_part(rq) != x->answered) /* the pieces of two lists do not fit together */
+	/* A reply to another request starts over, since pieces of two lists cannot be combined. */
+	if (call_part(rq) != x->answered)
 		x->gaps.listed = 0;
 	x->answered = call_part(rq);
 	if ((r->log.stage == SYNC_IDS ? take_ids : take_gaps)(r, x, rq->msg.payload) != 0)
@@ -71,7 +73,8 @@ take_reply(struct request *rq, void *replica)
 	group_wake(&r->group);
 }
 
-/* A request may wait long behind the leader's publishes, so its reply still counts after a repetition. */
+/* Asks the leader for the next message ids, or for its removed sequences.  A request may wait long
+ * behind publishes there, so its reply is still accepted after it has been repeated. */
 static void
 ask(struct replica *r, struct reconciliation *x)
 {
@@ -120,7 +123,8 @@ store_ids(struct js_stream *s, struct fifo *ids)
 	return (RESULT_OK);
 }
 
-/* The copy's last sequence stays, since the log has more for the later ones than their messages. */
+/* Removes the messages that the leader has removed.  The copy's last sequence is not advanced: the
+ * log entries of later sequences carry more than their messages, and must still be applied. */
 static enum result
 remove_gaps(struct js_stream *s, struct reconciliation *x)
 {
@@ -184,7 +188,8 @@ reconcile_enter_stage(struct replica *r)
 	}
 }
 
-/* An observer is elected only to pass its log on. */
+/* Whether no leader can supply message ids and removals: this server leads, or the leader lacks
+ * that feature.  An elected observer does not count, as it soon passes the leadership on. */
 static bool
 has_nobody_to_ask(const struct replica *r)
 {
@@ -193,7 +198,8 @@ has_nobody_to_ask(const struct replica *r)
 	return ((group_is_elected(g) && !g->observer) || node_of(r->cluster, g->status.leader)->cannot_reconcile);
 }
 
-/* Nothing tells then which of the earlier messages the fetched ones have displaced. */
+/* Finishes without the leader's list of removals.  It is then unknown which old messages the
+ * fetched ones have displaced, so the stream's limits are enforced instead. */
 static enum result
 do_without(struct replica *r)
 {
@@ -218,13 +224,15 @@ await_leader(struct replica *r, struct reconciliation *x)
 		return (do_without(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))
 		ask(r, x);
-	/* The message at which it has stopped is tried again only after an election, in which a stopped copy would not stand. */
+	/* Clear the failure once the disk has room.  The failed message is retried only after an
+	 * election, in which a failed replica would not campaign. */
 	if (sync_is_making_room(r->log.stage) && g->status.leader == 0 && !store_is_full(r->stream->lane->store))
 		replica_fail(r, NULL);
 	return (WAIT_PEER);
 }
 
-/* RESULT_OK: it has entered another stage. */
+/* Does the work of the present sync stage.  RESULT_OK means that the replica has entered another
+ * one. */
 static enum result
 advance(struct replica *r, struct reconciliation *x)
 {

@@ -15,9 +15,10 @@
 
 #define RETRY_NS NS_PER_S
 
-/* ---- cutting ---- */
+/* ---- truncating the copy ---- */
 
-/* A cut that is interrupted may leave a gap, so the repair ends only with a complete one. */
+/* Truncates the stream before repair_from, in slices.  An interrupted truncation may leave a gap,
+ * so it is retried until it completes. */
 static void
 continue_cut(struct replica *r)
 {
@@ -63,8 +64,9 @@ refetch_resume(struct replica *r, uint64_t from)
 }
 
 /*
- * The messages come back, so consumers keep their open deliveries.  The repair is stored, and the position in the
- * log is reset, before any is removed: after a crash the replica must not take itself for complete.
+ * Truncates the stream before `from`, to fetch the rest again.  The messages come back, so
+ * consumers keep their pending deliveries.  The repair and the reset log position are stored before
+ * any message is removed, so that the copy does not look complete after a crash.
  */
 void
 refetch_begin(struct replica *r, uint64_t from)
@@ -73,7 +75,8 @@ refetch_begin(struct replica *r, uint64_t from)
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
 	r->stream->repair_from = from;
 	replica_replay(r);
-	/* If the log itself leads to the difference, the next repair must start behind it. */
+	/* Force a snapshot: if replaying the log itself causes the difference, the next repair must
+	 * start after those entries. */
 	r->group.compaction.entries = r->group.compact_entries;
 	reconcile_begin(r, from - 1);
 	replica_sync(r, SYNC_DIFFERS);
@@ -105,7 +108,9 @@ refetch_tend(struct replica *r)
 
 /* ---- an offline copy ---- */
 
-/* The store has nothing of such a copy but its identity.  One that has ended natsd-js would do so again. */
+/* Whether an offline copy may be deleted and fetched again: it is replicated, and not even its
+ * configuration can be read.  A stream that has crashed natsd-js is excluded, as it would do so
+ * again. */
 static bool
 can_be_replaced(const struct js_stream *s, const struct assignment *as)
 {
@@ -152,7 +157,8 @@ may_discard(const struct replica *r, const struct asset *a)
 	    (stream_state_is_lost(r->stream->stored) || !has_only_copy_of_consumer(a)));
 }
 
-/* The meta log may have named further consumers since the leader was asked. */
+/* may_discard is checked again, because consumers may have been assigned here since the leader was
+ * asked. */
 bool
 refetch_discards(const struct replica *r, const struct asset *a)
 {
@@ -161,7 +167,8 @@ refetch_discards(const struct replica *r, const struct asset *a)
 
 /* ---- asking the leader, which may be a nats-server ---- */
 
-/* The leader may not have found its own damage yet.  A digest makes it read the messages that would be removed here. */
+/* Asks the leader for a digest, to make it read the messages that would be removed here.  It may
+ * have damage of its own that it has not found yet. */
 static void
 ask_to_read(struct replica *r, uint64_t first, uint64_t last)
 {
@@ -193,13 +200,14 @@ verify_next_slice(struct replica *r)
 			break;
 		x->verified = stream_lost_run_end(stored, shared);
 		if (steps_spent())
-			return; /* the leader's next info continues this */
+			return; /* the leader's next reply to refetch_ask continues the search */
 	}
 	last = MIN(audit_slice_end(stored, first), MAX(first, x->end));
 	ask_to_read(r, first, shared != 0 ? MIN(last, shared - 1) : last);
 }
 
-/* An offline copy cannot tell which messages it has, so the leader reads all. */
+/* Has the leader read its next range of messages before an offline copy is deleted.  That copy
+ * cannot tell which messages it has, so the leader reads all. */
 static void
 verify_for_discard(struct replica *r)
 {
@@ -228,7 +236,9 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 	verify_for_discard(r);
 }
 
-/* The cut passes a loss of the leader only if every copy shares it.  nats-server gives no digests. */
+/* Chooses the lost sequence from which this copy is fetched again.  The range may include a message
+ * that the leader has lost only if every copy has lost it.  A nats-server sends no digests, so it
+ * is not asked to verify the range. */
 static void
 plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_last_seq)
 {
@@ -279,7 +289,8 @@ take_reply(struct request *rq, void *replica)
 	}
 }
 
-/* Nothing has to be fetched for that: reconciling removes what the leader lacks. */
+/* If this copy has lost its record of removed messages, gets the leader's list.  No messages have
+ * to be fetched for that. */
 static void
 ask_for_removals(struct replica *r)
 {
@@ -306,7 +317,8 @@ refetch_ask(struct replica *r)
 		return;
 	if (!call_is_open(&r->log.refetch.call))
 		call_begin(&r->log.refetch.call, r->stream->js, take_reply, r);
-	else if (r->stream->offline != NULL && r->log.refetch.leader == 0) /* an election may need this member's vote */
+	/* If no leader has replied, open the Raft log: an election may need our vote. */
+	else if (r->stream->offline != NULL && r->log.refetch.leader == 0)
 		replica_open_offline(r, &a->applied->group);
 	call_send(&r->log.refetch.call, asset_info_subject(a, subject), 0, STR_NONE);
 }

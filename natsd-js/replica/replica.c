@@ -9,15 +9,16 @@
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
 
-#define RESUME_NS	 (5 * NS_PER_S)	 /* for which requests wait for a leadership to resume */
-#define ELECTION_NS	 (10 * NS_PER_S) /* that a group is given for its first election */
+/* How long requests wait for this replica to become the leader again (DUTY_RESUME). */
+#define RESUME_NS	 (5 * NS_PER_S)
+#define ELECTION_NS	 (10 * NS_PER_S) /* time allowed for a group's first election */
 #define QUORUM_LOST_NS	 (5 * NS_PER_S)
 #define QUORUM_ADVICE_NS (20 * NS_PER_S)
 #define RELEASE_STEPS	 64u
 
 static void on_timer(struct timer *);
 
-/* ---- its life ---- */
+/* ---- creating, deleting and finding replicas ---- */
 
 struct replica *
 replica_new(struct js_stream *s, struct js_consumer *c)
@@ -64,7 +65,8 @@ close_group(struct replica *r)
 void
 replica_free(struct replica *r)
 {
-	if (r->stream->js->announced) /* else natsd-js is restarting, and will lead on */
+	/* Give up the leadership, unless natsd-js is only restarting and will keep it. */
+	if (r->stream->js->announced)
 		group_observe(&r->group, true, true);
 	close_group(r);
 	if (r->consumer == NULL)
@@ -205,7 +207,8 @@ replica_reject(struct replica *r, unsigned op)
 	return (RESULT_ERROR);
 }
 
-/* The caller reviews its fitness, since several stages may pass in one turn. */
+/* The caller has to call fitness_review.  That is not done here, since several stages may pass in
+ * one turn. */
 void
 replica_sync(struct replica *r, enum sync_event event)
 {
@@ -258,7 +261,8 @@ replica_set_duty(struct replica *r, enum duty duty)
 		return;
 	r->duty = duty;
 	js_signal(r->stream->js, WAIT_PEER);
-	/* A copy that has served alone and founds a group has no predecessor. */
+	/* Ignore requests from before the takeover, unless this copy has served alone until now, so
+	 * that no other leader can have run them. */
 	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->logging == LOGGING_PARTIAL))
 		replica_lead_from(r, r->group.took_over_at);
 	r->awaits_log = false;
@@ -305,7 +309,8 @@ is_only_member(const struct replica *r)
 	return (members.n == 1 && members.id[0] == r->cluster->self);
 }
 
-/* It would lead, so no peer has a log: the restore never completed, and the empty stream must not take its place. */
+/* For a replica that is about to lead: if it is still empty after an interrupted restore, no peer
+ * has the messages either.  Then asks for the stream's removal and returns true. */
 static bool
 abandons_restore(struct replica *r)
 {
@@ -331,7 +336,8 @@ awaits_founder(struct replica *r)
 	uint64_t founder = as != NULL ? membership_founder(&as->group) : 0;
 	unsigned state = group_peer(&r->group, founder)->state;
 
-	/* A nats-server logs no configuration, so its empty stream cannot be told from a missing one. */
+	/* Do not wait for a nats-server: it logs no configuration, so a stream that is really empty
+	 * looks like one whose snapshot is missing. */
 	if (founder == r->cluster->self || !(state & PEER_MEMBER) || node_of(r->cluster, founder)->ignores_offers)
 		return (false);
 	if ((state & PEER_LIVE) && r->stream->js->now >= r->resume_until) {
@@ -341,7 +347,8 @@ awaits_founder(struct replica *r)
 	return (true);
 }
 
-/* false: the replica's timer tries again. */
+/* Runs `prepare`.  If that is unfinished, returns false and sets the replica's timer to try
+ * again. */
 static bool
 is_prepared(struct replica *r, enum result (*prepare)(struct replica *))
 {
@@ -351,7 +358,8 @@ is_prepared(struct replica *r, enum result (*prepare)(struct replica *))
 	return (result == RESULT_OK);
 }
 
-/* A copy without peers might have been deleted or moved while its server was down. */
+/* Puts a copy without peers into service, but only once its assignment is confirmed: it might have
+ * been deleted or moved while this server was down. */
 static void
 lead_alone(struct replica *r)
 {
@@ -383,7 +391,8 @@ replica_confirm(struct replica *r)
 		lead_alone(r);
 }
 
-/* If all members have lost the log, the next leader has to describe its state in the new one. */
+/* Marks the replica's state as missing from the log.  If all members have lost the log, the next
+ * leader has to write that state into the new one. */
 void
 replica_lose_log(struct group *g)
 {
@@ -391,7 +400,7 @@ replica_lose_log(struct group *g)
 
 	r->logging = LOGGING_PARTIAL;
 	if (r->consumer == NULL) {
-		r->log.noted_term = 0; /* terms may begin anew */
+		r->log.noted_term = 0; /* the new log may reuse term numbers */
 		if (sync_is_fetching(r->log.stage))
 			replica_sync(r, SYNC_REOPENED);
 	} else {
@@ -412,7 +421,8 @@ replica_track_logged(struct replica *r, const struct log_item *item)
 	}
 }
 
-/* Called for each round of items, so the rare work is left to the timer. */
+/* Starts or stops leading as the group's state requires.  This runs after each batch of applied
+ * items, so rare work is left to the timer. */
 void
 replica_group_changed(struct replica *r)
 {
@@ -421,7 +431,8 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
 
 	fitness_review(r);
-	/* A member is current with the founder's first entry, which comes before the snapshot of the restored stream. */
+	/* Being current does not prove that the restored stream has arrived: the log's first entry
+	 * comes before the stream's snapshot. */
 	if (r->awaits_restore && group_is_current(g) && !sync_is_fetching(r->log.stage) &&
 	    (r->log.configured != 0 || r->log.noted_term != 0 || stream_last_seq(r->stream->stored) > 0))
 		r->awaits_restore = false;
@@ -563,7 +574,8 @@ replica_open_offline(struct replica *r, const struct membership *m)
 		open_group(r, &m->peers, GROUP_OBSERVER | (m->desired.set ? GROUP_JOINING : 0));
 }
 
-/* The last member's log may hold acknowledged changes: they must be durable in the store first. */
+/* Waits until the Raft log may be deleted.  The last member's log may hold acknowledged changes,
+ * which must be durable in the store first. */
 static enum result
 drain(struct replica *r)
 {
@@ -593,7 +605,8 @@ drain(struct replica *r)
 	return (lane->durable >= r->left_commit ? RESULT_OK : WAIT_ROOM);
 }
 
-/* A consumer's ledger is only in its log, which may not have been opened since the start. */
+/* Applies the Raft log and then deletes it.  The log is opened if need be, because a consumer's
+ * committed state is stored nowhere else. */
 static enum result
 leave_group(struct replica *r)
 {
@@ -632,7 +645,8 @@ is_joining(const struct replica *r, const struct membership *m, bool created)
 	return (m->scale_up && created && membership_preferred(m) != r->cluster->self);
 }
 
-/* It has no log to lose.  While a group grows, empty members might outvote the one with the data. */
+/* Whether this server was never in the group, so that its empty log is new rather than lost.  False
+ * while the group grows, since empty members might outvote the one with the data. */
 static bool
 is_unseen(const struct replica *r, const struct membership *m)
 {
@@ -652,8 +666,9 @@ lacks_assignment(const struct js_consumer *c)
 	return (a == NULL || a->applied == NULL);
 }
 
-/* Another leader of an interest stream would remove the messages of a restored consumer that it does not know.
- * So the others get no message before all are assigned, and learn how far they must have followed the meta log. */
+/* Delays the first log of a restored interest stream until all its consumers are assigned, since
+ * another leader would remove the messages of a consumer that it does not know.  `configured` then
+ * tells the other members how far they must have applied the meta log. */
 static enum result
 await_consumer_assignments(struct replica *r)
 {

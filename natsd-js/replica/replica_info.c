@@ -20,9 +20,10 @@
 #define NEW_GRACE_NS	 (5 * NS_PER_S)
 #define CHANGE_GRACE_NS	 (2 * NS_PER_S)
 
-/* ---- the member "cluster" ---- */
+/* ---- the JSON member "cluster" of stream and consumer info ---- */
 
-/* Raft knows only how far a member's log reaches, and not whether its copy has followed. */
+/* How many messages the peer's copy of a stream lacks.  Raft knows only how far the peer's log
+ * reaches, not what the peer has stored. */
 static uint64_t
 lag_of_copy(const struct replica *r, uint64_t peer)
 {
@@ -143,7 +144,8 @@ replica_advise(const struct replica *r, bool elected)
 	advise_in(r, elected, r->stream->js->system);
 }
 
-/* 0: none. */
+/* A member of the consumer's group that does not support its natsd-only settings; 0 if there is
+ * none. */
 static uint64_t
 ignoring_member(const struct replica *r)
 {
@@ -169,7 +171,8 @@ replica_log_fault(const struct replica *r)
 	    "node write error: its log cannot be written");
 }
 
-/* The faults of a stream's store are listed with the stream, as on a single server. */
+/* Faults of the stream's store are left out here: they are reported with the stream, as on a single
+ * server. */
 const char *
 replica_fault(const struct replica *r)
 {
@@ -232,7 +235,9 @@ take_info_request(struct request *rq, void *replica)
 		json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
 		json_object_end(&j);
 	} else if (pick_bool(question, "state")) {
-		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
+		/* Reply only when the reported state is durable, since a move may delete the old
+		 * copy next. */
+		asked.lane = r->stream->lane;
 		write_peer(&j, "peer", r->cluster->self);
 		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);
 		stream_info_write_state(&j, r->stream, NULL);
@@ -258,7 +263,7 @@ listen_for_gets(struct replica *r, struct str name)
 	call_listen_as(owner, &r->endpoints, "$JS.API.DIRECT.GET." STR_FMT, STR_ARG(name));
 }
 
-/* Its requests keep the order of the stream's. */
+/* Describes a subscription whose requests are queued in order with the stream's other requests. */
 static struct endpoint_owner
 in_order(struct replica *r, const struct endpoint_ops *ops, struct lane *lane)
 {

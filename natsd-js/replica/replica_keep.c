@@ -1,6 +1,7 @@
 /*
- * A replica in the small state of its stream, under replica/<consumer, or nothing>;
- * natsd-js/store/FORMAT has the bytes.  The position in the log is committed with what was applied.
+ * Stores a replica's state among its stream's key-value records, under "replica/" or
+ * "replica/<consumer>"; natsd-js/store/FORMAT has the layout.  The position in the Raft log is
+ * committed together with the changes that were applied.
  */
 #include "config.h"
 
@@ -10,7 +11,8 @@
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
 #define FLAGS_OFFSET (5 * 8 + 4)
-#define STREAM_FIELDS_BYTES (5 * 8) /* between the name and the mark of an untied copy */
+/* Size of the stored fields between the group's name and the byte for replica_is_untied. */
+#define STREAM_FIELDS_BYTES (5 * 8)
 #define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
@@ -26,7 +28,8 @@ put(const struct replica *r, struct str value)
 	return (js_stream_flush(r->stream, (struct str){ key, (size_t)(at - key) }, value));
 }
 
-/* An open batch and a consumer's ledger are in memory, so they are applied again. */
+/* Where applying the log resumes after a restart.  An open atomic batch and a consumer's committed
+ * state are only in memory, so their items are applied again. */
 static struct log_position
 restart_position(const struct replica *r)
 {
@@ -35,7 +38,8 @@ restart_position(const struct replica *r)
 	return (r->log.batch.count > 0 ? r->log.batch.start : r->group.applied);
 }
 
-/* The store forgets at a restart that removed messages may be back. */
+/* Whether the copy must ask its leader for ids and removals after a restart.  This includes a lost
+ * record of removals, a fact that the store itself forgets at a restart. */
 static bool
 restarts_unreconciled(const struct replica *r)
 {
@@ -149,7 +153,7 @@ load(void *stream, struct str consumer, struct str value)
 		replica_set_duty(r, replica_has_log(r) ? DUTY_RESUME : DUTY_LEAD);
 	if (c == NULL && r->duty == DUTY_FOLLOW && (s->config->allow_direct || s->config->mirror_direct))
 		r->cluster->loaded_direct_follower = true;
-	lane_clean(s->lane, &r->dirty); /* the store has this already */
+	lane_clean(s->lane, &r->dirty); /* What was just loaded need not be written back. */
 	if (c == NULL && !r->log.was_untied && replica_is_untied(r))
 		replica_changed(r);
 	return (true);
@@ -180,7 +184,7 @@ replicas_load(struct js_stream *s)
 		js_stream_read_keys(s, KEY_PREFIX, load_of_consumer, s);
 }
 
-/* The fields that an earlier release has not written are 0. */
+/* A shorter record, written by an older release, is padded with zeros up to the mark. */
 enum result
 replica_untie_stored(struct stream *stored)
 {
@@ -213,7 +217,8 @@ keep_none(void *unused, struct str key, struct str value)
 	return (false);
 }
 
-/* The cluster may give the same sequences to other messages.  Without its replica, the stream is an orphan there. */
+/* Deletes the replica records before the stream's first change outside its cluster, which may give
+ * the same sequences to other messages.  Back in the cluster, the stream is then an orphan. */
 static enum result
 leave_cluster(struct js_stream *s)
 {

@@ -60,7 +60,8 @@ step_down_end(struct replica *r)
 	r->step_down = STEP_DOWN_NONE;
 }
 
-/* A consumer does not wait for the queue, which it shares with its stream's publishes. */
+/* Whether all requests that were sent to this leader have been taken up.  A consumer does not wait
+ * for the request queue to empty, since it shares that queue with its stream's publishes. */
 static bool
 has_taken_all_requests(const struct replica *r)
 {

@@ -2,8 +2,8 @@
  * Committed items of a stream's log become the proposals that a single server applies.
  *
  * Messages carry their sequence, so one that is stored already is passed over.  Another message
- * under that sequence shows another history, and the copy is set aside.  An item that cannot be
- * stored is never skipped: the replica waits at it, and gives up the leadership.
+ * under that sequence shows that the copy has diverged, and it is set aside as an orphan.
+ * An item that cannot be stored is never skipped: the replica waits, and gives up the leadership.
  */
 #include "config.h"
 
@@ -35,7 +35,8 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 
 	if ((result = js_stream_ready(s, m->subject.n + m->headers.n + m->payload.n)) != RESULT_OK)
 		return (result);
-	/* If all disks are full, the last leader has to store what it proposed, so that it can lead for the purge. */
+	/* A leader stores what it proposed even on a full disk.  If all disks are full, it can then
+	 * still lead and serve the purge that frees space. */
 	copy.promised = r->group.leading || seq <= r->log.last_proposed;
 	if (!copy.promised && is_unfinished(result = overflow_make_room(s)))
 		return (result);
@@ -49,7 +50,9 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
 	    reconcile_omits(r, seq) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
-	p.proposed.m.promised |= p.proposed.skipped; /* passing over it frees more of the log than its id takes */
+	/* A skipped message is accepted on a full disk too: that frees more log space than its id
+	 * takes. */
+	p.proposed.m.promised |= p.proposed.skipped;
 	result = publish_propose(&p);
 	replica_fail(r, result == RESULT_ERROR ? p.why.text : NULL);
 	if (result == RESULT_OK && p.h->source.n > 0)
@@ -77,7 +80,9 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
-/* A nats-server may count the entries without a sequence differently, so only a natsd's sequences are sure. */
+/* Sets the copy aside as an orphan if a replayed message is not the one stored under its sequence.
+ * This is checked only under a natsd leader, since a nats-server may count the entries without a
+ * sequence differently. */
 static enum result
 check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
 {
@@ -103,8 +108,10 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	uint64_t last = stream_last_seq(s->stored), seq = m->number + 1 - r->log.failed;
 	enum result result;
 
+	/* Skip a source's flow control message, which mattered only to the leader that logged
+	 * it. */
 	if (m->payload.n == 0 && m->reply.n > 0 && str_starts(m->headers, STR("NATS/1.0 100 ")))
-		return (RESULT_OK); /* flow control of a source, which ended with its leader */
+		return (RESULT_OK);
 	r->log.replaying = m->number < r->log.failed || seq < last;
 	r->log.replay_next = m->number < r->log.failed ? 0 : seq + 1;
 	if (r->log.replaying || seq == last)
@@ -223,7 +230,7 @@ write_removed(struct api_call *c, void *arg)
 	return (done->result);
 }
 
-/* false: it has nothing to remove. */
+/* Parses a logged purge into *what.  Returns false if it has nothing to remove. */
 static bool
 read_purge(const struct replica *r, struct json_value op, struct proposed_purge *what,
     struct arena *memory)
@@ -236,15 +243,18 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 		what->filter = FILTER_ALL;
 	if (what->below == 0 && what->keep > 0)
 		return (!r->log.replaying);
-	/* A replay must spare the later messages. */
+	/* Limit the purge to the messages that existed when it was logged, so that a replay spares
+	 * later ones. */
 	if (what->below == 0 ||
 	    (r->log.replaying && !filter_is_any(what->filter) && what->below > pick_u64(op, "last_seq")))
 		what->below = pick_u64(op, "last_seq") + 1;
 	return (what->below > 1);
 }
 
-/* A member that caught up meanwhile lacks what later entries remove, and so keeps older messages unless it can reconcile.
- * Later entries may have removed more.  What lies below the first match is gone on this server in any case. */
+/* After a purge with "keep", the leader logs a second purge up to the first matching message that
+ * is left.  A member that was catching up may lack newer messages, and would otherwise keep older
+ * ones instead.  That is safe even after later removals: all matches below that message are gone on
+ * the leader. */
 static void
 log_ends_of_purges(struct replica *r)
 {
@@ -264,14 +274,15 @@ log_ends_of_purges(struct replica *r)
 		group_resume(&r->group, WAIT_STREAM);
 }
 
-/* The store has that message, but it did not exist yet at this place of the log. */
+/* Whether, during a replay, message `seq` did not exist yet at the present position of the log. */
 static bool
 is_ahead_of_replay(const struct replica *r, uint64_t seq)
 {
 	return (r->log.replaying && r->log.replay_next != 0 && seq >= r->log.replay_next);
 }
 
-/* Any other removal would have another result on a replica where it overtakes an unfinished one. */
+/* Whether a logged removal can be applied now.  Only a purge without filter and "keep" may overtake
+ * an unfinished removal; any other would give different results on different replicas. */
 static enum result
 may_remove_now(const struct js_stream *s, const struct proposal *p, const struct requester *asked)
 {
@@ -309,7 +320,8 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (is_unfinished(done.p.result))
 		return (done.p.result);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
-	if (op == OP_PURGE && r->log.replay_next != 0 && done.p.purge.what.below > r->log.replay_next) /* it may pass over sequences */
+	/* A purge beyond the last message skips sequences. */
+	if (op == OP_PURGE && r->log.replay_next != 0 && done.p.purge.what.below > r->log.replay_next)
 		r->log.replay_next = done.p.purge.what.below;
 	if (op == OP_PURGE && done.result == 0 && r->group.leading && done.p.purge.what.keep > 0 &&
 	    (done.p.purge.purged > 0 || done.p.purge.unfinished)) {
@@ -380,7 +392,8 @@ apply(struct group *g, const struct log_item *item)
 		return (WAIT_STREAM);
 	replica_at_work(r, WORK_APPLY);
 	replica_changed(r);
-	if (g->applied.index == 0 && g->applied.items == 0) { /* also after the log was lost */
+	/* The log is applied from its start: it is new, is replayed or was lost. */
+	if (g->applied.index == 0 && g->applied.items == 0) {
 		r->log.failed = 0;
 		r->log.replaying = stream_messages(r->stream->stored) > 0;
 		r->log.replay_next = 1;
@@ -394,7 +407,8 @@ apply(struct group *g, const struct log_item *item)
 	return (result);
 }
 
-/* A follower stores only what is committed, so the whole log of a natsd leader reaches its last sequence. */
+/* Whether this follower holds messages beyond the end of its natsd leader's whole log.  A follower
+ * stores only what is committed, so such a copy has diverged. */
 static bool
 exceeds_log(const struct replica *r)
 {
@@ -426,8 +440,9 @@ changed(struct group *g)
 	check_history(r);
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
+	/* Applying an item also advances the reconciliation, but no further item may come. */
 	if (g->applied.index > 0 && r->stream->offline == NULL && replica_is_assigned(r) && !sync_is_cutting(r->log.stage))
-		group_resume(g, reconcile_advance(r)); /* the log may have no further item */
+		group_resume(g, reconcile_advance(r));
 	replica_group_changed(r);
 	if (r->log.stage == SYNC_BACKLOG && group_is_current(g))
 		replica_sync(r, SYNC_DONE);
@@ -474,7 +489,8 @@ begin_summary(struct replica *r)
 	r->log.summarized = s->first_seq - (s->first_seq > 0);
 }
 
-/* Messages that the medium has lost must not reach other members as deleted ones. */
+/* Writes the stream's snapshot: its totals and deleted sequences.  None is taken while lost
+ * messages await repair, because other members would take them for deleted ones. */
 static enum result
 snapshot(struct group *g, struct buf *out)
 {

@@ -30,7 +30,8 @@
 #include "natsd-js/stream/markers.h"
 
 #define SNAPSHOT_SOURCE STR(" natsd")
-#define FIRST_NOTE_NS	(3 * NS_PER_S) /* after which a leader without one is taken not to write notes */
+/* A leader that has logged no note for this long after its election is assumed to write none. */
+#define FIRST_NOTE_NS	(3 * NS_PER_S)
 
 enum { WITH_TIME = 1, WITH_ANNEX = 2, WITH_MIRRORED = 4 };
 
@@ -110,7 +111,8 @@ note_forget_receipts(struct replica *r, struct str origin)
 	propose_note(r, (struct note){ .forget = origin });
 }
 
-/* NULL: the stream has it, or this server is behind the meta log. */
+/* The assignment's configuration if it has to be proposed; the caller frees it.  NULL if the stream
+ * already has it, or this server is behind with the meta log. */
 static struct stream_config *
 newer_config(const struct replica *r)
 {
@@ -128,7 +130,8 @@ newer_config(const struct replica *r)
 	return (NULL);
 }
 
-/* Requests wait for a change, since they are decided by the configuration that is applied. */
+/* Requests wait while a new configuration is in flight, since they are checked against the applied
+ * one. */
 void
 note_config(struct replica *r, bool begins_term)
 {
@@ -145,7 +148,8 @@ note_config(struct replica *r, bool begins_term)
 	stream_config_free(config);
 }
 
-/* Each note that is applied sets the store's timer again, and so does the first one of a new leader. */
+/* An expiry that is not proposed now is not lost: the expiry timer is set again by each note that
+ * is applied, including the first one of a new leader. */
 enum result
 note_propose(struct js_stream *s, enum log_note note)
 {
@@ -195,7 +199,8 @@ note_precedes(struct replica *r, const struct log_item *item)
 	return (WAIT_PEER);
 }
 
-/* An interest stream removes nothing until its consumers are counted at the noted place of the meta log. */
+/* Has an interest stream's consumers counted again once the meta log is applied up to
+ * log.configured.  Until then the stream removes no messages. */
 static void
 tend_count(struct replica *r)
 {
@@ -243,7 +248,8 @@ apply_config(struct replica *r, struct str text)
 	}
 	replica_fail(r, NULL);
 	replica_listen(r);
-	replica_unsettle(r); /* for the reply, and for its retention */
+	/* This sends the reply to the update, and counts the consumers again for retention. */
+	replica_unsettle(r);
 	return (true);
 }
 
@@ -301,7 +307,8 @@ note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
 	buf_free(&text);
 }
 
-/* A nats-server may pass on the note of an older snapshot. */
+/* Finds the note among a snapshot's sources; empty if there is none.  Its last_seq must match,
+ * because a nats-server may pass on the note of an older snapshot. */
 struct str
 note_of_summary(const struct stream_summary *s)
 {

@@ -1,15 +1,16 @@
 /*
- * A copy that has left its group asks the stream's present leader whether that has all its messages.
+ * A copy that has left its group asks the stream's present leader whether it has all of the copy's
+ * messages.
  *
- * The question is a request for the stream's info, which every kind of server answers.  A natsd after 1.1.0 adds the time of
- * the copy's last message, which tells it from another history's under the same sequence.
+ * The request is the one for stream info, which nats-server answers too.  A natsd after 1.1.0 adds
+ * its timestamp for the copy's last sequence, which shows whether both have the same message there.
  */
 #include "config.h"
 
 #include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
 
-/* 0: there is no such message, or it cannot be read. */
+/* The timestamp of message `seq`; 0 if there is no such message, or it cannot be read. */
 static int64_t
 time_of(const struct js_stream *s, uint64_t seq, enum result *result)
 {

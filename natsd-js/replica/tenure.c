@@ -1,6 +1,6 @@
 /*
- * A copy leaves service when it follows no assignment, or is of another history than its leader's.
- * ../cluster/orphans.c decides what becomes of it.
+ * A copy of a stream leaves service when it has no assignment, or its contents contradict its
+ * leader's.  ../cluster/orphans.c decides what becomes of it.
  */
 #include "config.h"
 
@@ -44,8 +44,10 @@ replica_set_aside(struct replica *r, const char *why)
 
 	log_error("JetStream " REPLICA_FMT " is set aside as an orphan, since its history is not its leader's: %s. "
 	    "Its data is kept; see docs/replication.md, Orphans", REPLICA_ARG(r), why);
+	/* Clear the mark of a restore, or the server that received the backup would adopt the copy
+	 * again. */
 	if (a->applied != NULL)
-		a->applied->state = STR_NONE; /* the receiver of a restore would adopt it again */
+		a->applied->state = STR_NONE;
 	replica_set_tenure(r, TENURE_ENDING);
 	asset_unsettle(a);
 }
