@@ -88,7 +88,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	if (outbox_attach(&l->outbox, memory, bytes, err) != 0 ||
 	    (l->store = store_open(disk, &options, err)) == NULL ||
 	    outbox_recover(&l->outbox, store_marked(l->store, l->outbox.epoch), err) != 0) {
-		blame_nobody(); /* the stream that was read last is not why the store failed */
+		blame_nobody(); /* do not blame the stream that happened to be read last */
 		lane_free(l);
 		return (NULL);
 	}
@@ -130,7 +130,7 @@ lane_has_room(struct lane *l, size_t bytes)
 {
 	size_t dirty = l->forked ? l->dirty_bytes : all_dirty_bytes(l->first);
 
-	/* The store would take such a sum for one large message. */
+	/* store_has_room would mistake this sum for one large message, and allow it. */
 	if (dirty > 0 && dirty + bytes > store_commit_max(l->store))
 		return (false);
 	return (lane_backlog(l) < l->first->backlog_max && store_has_room(l->store, dirty + bytes));
@@ -173,7 +173,8 @@ fire_first(struct lane *l, struct timers *timers, int64_t now)
 	unsigned signalled = KILLPOINT_BUILD && l->signals != NULL ? *l->signals : ~0u;
 	unsigned events = timers_fire(timers, now);
 
-	/* Work that has used up its slice may not have reached its wait. */
+	/* Record a missing wake-up signal, for the invariant checks.  Work that used up its slice
+	 * is exempt: it may not have reached the place where it waits. */
 	if (events != 0 && (events & signalled) == 0 && !steps_spent()) {
 		l->unsignalled.events = events;
 		l->unsignalled.fire = work;
@@ -282,7 +283,8 @@ lane_flush_all(struct lane *first)
 	return (all_flushed(first));
 }
 
-/* No client waits for the open commit, but readers may be waiting for the hub. */
+/* True if the open commit has no output, because its work bypassed it (lane.h).  No client waits
+ * for such a commit, so the hub should not block on writing it. */
 static bool
 is_only_bypassed(const struct lane *l)
 {
@@ -331,7 +333,7 @@ submit(struct lane *l)
 	l->in_flight.number = l->open++;
 	if (changed)
 		l->events |= WAIT_ROOM;
-	/* State that overflowed this commit holds the output back until the next. */
+	/* If some dirty state did not fit into this commit, the output waits for the next one. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
 	l->in_flight.part = all_flushed(l) ? l->part : l->part_safe;
 	l->part++;
@@ -359,7 +361,9 @@ track_durable(struct lane *l, int64_t now)
 		hub_wait_ended(l->hub);
 		durations_add(&l->commit_times, now - l->in_flight.since);
 	}
-	if (l->memory != NULL) /* a bypass at that very time may have followed the submit */
+	/* Expire the copies of bypassed changes that this commit has made durable.  A copy with the
+	 * very time of the submit may belong to the next commit, hence the - 1. */
+	if (l->memory != NULL)
 		memos_advance(&l->memory->copies, l->in_flight.since - 1);
 	l->part_safe = l->in_flight.part;
 	l->durable = l->in_flight.number;
@@ -368,7 +372,8 @@ track_durable(struct lane *l, int64_t now)
 		l->events |= WAIT_ROOM;
 }
 
-/* A checkpoint must not see changes that have no mark yet. */
+/* Runs the stores' upkeep.  store_turn may begin a checkpoint, which must not include changes that
+ * are not submitted yet, so a store with such changes gets only store_tend. */
 static void
 tend_stores(struct lane *first, int64_t now)
 {
@@ -412,7 +417,8 @@ may_wait(struct lane *l, int64_t now)
 	    may_stay_open(l, now));
 }
 
-/* false: the open commit has to be submitted. */
+/* Tries to copy the open commit to shared memory, so that its deliveries can leave without a sync.
+ * false: the commit has to be submitted to the journal. */
 static bool
 carry(struct lane *l, int64_t now)
 {
@@ -441,7 +447,9 @@ end_commit(struct lane *l, int64_t now)
 	submit(l);
 }
 
-/* It follows a disk that gets slower by a sixty-fourth with each commit. */
+/*
+ * Tracks the shortest commit time.  It may rise by 1/64 with each commit, to follow a slowing disk.
+ */
 static void
 track_duration(struct lane *l, int64_t ns)
 {
@@ -453,12 +461,13 @@ lane_commit(struct lane *l, int64_t now)
 {
 	track_bypasses(l);
 	if (l->in_flight.number != 0 && !l->threaded)
-		(void)store_run(l->store); /* it failed before */
+		(void)store_run(l->store); /* retries the commit, which has failed */
 	else if (l->in_flight.number != 0 && store_all_done(l->store))
 		track_duration(l, now - l->in_flight.since);
 	track_durable(l, now);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
-		STEPS_UNIT(end_commit(l, now)); /* it writes what earlier slices have changed */
+		/* Not sliced: the commit has to write all changes of the earlier slices. */
+		STEPS_UNIT(end_commit(l, now));
 		track_durable(l, now);
 	}
 	lane_send(l);
@@ -480,13 +489,14 @@ work_due(struct lane *l, int64_t now)
 	    (l->first->in_flight.number == 0 && store_prepares_checkpoint(l->store, (struct mono){ now })))
 		return (now + 1);
 	if (!lane_has_room(l, 0))
-		return (TIMER_NEVER); /* the store's threads and the front ring when they make room */
+		/* The store's threads or the front wake us when there is room. */
+		return (TIMER_NEVER);
 	if (store_wipe_due(l->store, &wipe) && wipe.ns > now)
 		at = earlier_of(at, wipe.ns);
 	return (store_due_next(l->store, &expiry) ? earlier_of(at, expiry.ns) : at);
 }
 
-/* Something has come up behind this turn's submit. */
+/* Whether the open commit should be submitted at once, because of work done since lane_commit. */
 static bool
 wants_submit(struct lane *first, int64_t now)
 {
@@ -532,7 +542,7 @@ lane_close(struct lane *l, bool checkpoint)
 		track_durable(l, l->in_flight.since);
 	} while (good && !all_flushed(l) && checkpoint_all(l, &err));
 	lane_send(l);
-	/* The next natsd-js may be of an earlier release. */
+	/* The next natsd-js may be an earlier release; store_close leaves a format it can read. */
 	if (good && (checkpoint || store_bars_earlier_releases(l->store))) {
 		good = store_close(l->store, &err) == 0;
 		l->store = NULL;

@@ -16,12 +16,13 @@
  * at once, and it stays open until other output or a timer has it synced.
  *
  * File streams and memory streams have a lane each, so that the latter never wait for a disk.  A
- * lane has one commit in flight; what arrives meanwhile is the next.
+ * lane has one commit in flight; what arrives meanwhile joins the next commit.
  *
  * Work on state that dies with the server can *bypass* the commits of the file store, if all earlier work on its stream
  * has been sent.  Its output then takes the memory lane, with a copy of its records that counts if natsd-js dies.
  *
- * A store with several owners has a lane for each.  They share the first one's outbox and its commits.
+ * A store with several owners has a lane for each; an owner is a thread that serves a part of the
+ * streams.  These lanes share the first one's outbox and its commits.
  * All run on the hub's thread, except between lane_fork and lane_join.
  */
 #ifndef NATSD_JS_CORE_LANE_H
@@ -38,17 +39,19 @@
 #include "natsd-js/core/timer.h"
 #include "natsd-js/store/store.h"
 
-/* State that changes often and is written once, just before the commit.  A member of its owner. */
+/* Embedded in an object whose state changes often, so that the state is written to the store only
+ * once, just before the commit. */
 struct dirty {
 	TAILQ_ENTRY(dirty) link;
 	enum result (*flush)(struct dirty *); /* WAIT_ROOM: the rest goes into the next commit */
 	bool listed;
 };
 
-/* The work that may bypass the commits, and the lane as it was before. */
+/* Tracks work that tries to send its output without waiting for a commit of the file store.  The
+ * sizes and `promises` save the lane's values from before that work. */
 struct bypass {
 	bool active, cancelled;
-	struct dirty start; /* what is listed behind it is of this work */
+	struct dirty start; /* marker in the lane's dirty list: later entries are this work's */
 	size_t held, staged, dirty_bytes;
 	bool promises;
 };
@@ -56,18 +59,21 @@ struct bypass {
 struct lane {
 	struct hub *hub;
 	unsigned index;
-	unsigned owner, owners; /* its place among the lanes of its store, and their number */
-	struct lane *first;	/* of those */
-	uint64_t epoch;		/* of the outbox */
+	unsigned owner, owners; /* this lane's index among its store's lanes, and their count */
+	struct lane *first;	/* the lane with index 0, which holds the shared state */
+	uint64_t epoch;		/* random id of the outbox; survives restarts of natsd-js */
 	struct store *store;
 	bool threaded;	      /* the store has a sync thread */
 	const char *failure;  /* why the journal cannot commit at present; NULL: it can */
 	struct timers timers; /* fired only while the commit has room */
-	struct timers background; /* long work that must not delay those; it has a slice of its own */
+	/* Timers of long work.  They get a slice of their own, so they do not delay `timers`. */
+	struct timers background;
 
 	struct store_seen seen;
-	const _Atomic unsigned *signals; /* the events that are not passed to the timers yet */
-	struct {			 /* work that has gone on in this turn without one of these events (check.c) */
+	const _Atomic unsigned *signals; /* WAIT_* events signalled but not yet passed to timers */
+	/* For check.c: a timer that stopped waiting in this turn though none of its events was
+	 * signalled, which reveals a missing js_signal. */
+	struct {
 		unsigned events;
 		void (*fire)(struct timer *);
 	} unsignalled;
@@ -75,12 +81,15 @@ struct lane {
 	TAILQ_HEAD(, dirty) dirty;
 	size_t dirty_bytes;
 
-	struct buf scratch, pinned; /* headers of a message on its way */
-	uint64_t entries;	    /* of output: a measure of its load */
-	bool promises;		    /* some of it may leave only after a sync */
+	/* Temporary buffers; `pinned` holds a delivery's headers with Nats-Pin-Id added. */
+	struct buf scratch, pinned;
+	uint64_t entries;	    /* counts output entries, as a measure of the lane's load */
+	bool promises; /* the open commit has output that may leave only after a sync */
 	bool forked;
-	bool has_bypassed; /* since the last lane_commit */
-	struct buf held; /* its output while it is forked, or while that may bypass */
+	bool has_bypassed; /* output was passed to the memory lane since the last lane_commit */
+	/* Output that is kept out of the outbox while the lane runs on its own thread, or during a
+	 * bypass. */
+	struct buf held;
 	struct bypass bypass;
 
 	/* Commits are numbered: the one being filled, the last durable one, the last one sent. */
@@ -89,35 +98,46 @@ struct lane {
 	/* The rest is used in the first lane only. */
 	struct disk *disk;
 	struct {
-		uint64_t number; /* 0: none */
+		uint64_t number; /* the commit being written; 0: none */
 		uint64_t outbox_end, part;
 		int64_t since;
-		bool awaited; /* it is not empty, or was hurried */
+		bool awaited; /* it has changes or output, or lane_hurry was called */
 		bool waits_for_disk;
 	} in_flight;
-	bool flush_waits; /* even an empty commit had no room for the dirty state, and the store has had no event since */
-	unsigned events; /* of base/result.h, since the last lane_events() */
-	int64_t fastest_ns; /* of its recent commits */
+	/* The dirty state did not fit even into an empty commit; retry after the store's next
+	 * event. */
+	bool flush_waits;
+	unsigned events; /* WAIT_* events (base/result.h) since the last lane_events() */
+	int64_t fastest_ns; /* shortest duration of the recent commits */
 	struct durations commit_times;
 
 	struct outbox outbox;
 	uint64_t backlog_max;
 	uint64_t send_at;	/* position of the next entry to send */
-	uint64_t recovered_end; /* entries below it are of an earlier process */
+	uint64_t recovered_end; /* outbox entries below this position predate this process */
 	struct memos *memos;
 	int64_t trim_at;
-	bool lazy;    /* changes without output are durable in a replicated log */
-	bool carried; /* the open commit was */
-	uint64_t bypassed; /* the last commit that was */
-	int64_t submit_at; /* in these three cases it may stay open until then */
+	bool lazy;    /* commits without output may be delayed: a Raft log has their changes */
+	bool carried; /* the open commit was copied to shared memory, and is not synced yet */
+	uint64_t bypassed; /* number of the last commit with work whose output bypassed it */
+	int64_t submit_at; /* a lazy, carried or bypassed commit may stay open until this time */
 
-	/* A part ends with each submit or carry: the open one, the last that outlives natsd-js, the last one sent. */
+	/*
+	 * Work is numbered in parts; a part ends whenever the open commit is submitted or copied to
+	 * shared memory.  These are the open part, the last that would survive a crash of natsd-js,
+	 * and the last whose output was sent.
+	 */
 	uint64_t part, part_safe, part_sent;
-	struct lane *memory; /* of the file store: the lane that a bypass takes */
-	uint64_t memory_end; /* until that has sent its outbox up to here, this one neither commits nor sends */
-	struct memos copies; /* of the memory lane: the records of bypasses */
+	struct lane *memory; /* in the file lane: the memory lane, which sends bypassing output */
+	/* This lane neither commits nor sends until `memory` has sent its outbox up to this
+	 * position. */
+	uint64_t memory_end;
+	/*
+	 * In the memory lane: copies of file store changes whose output left before their commit.
+	 */
+	struct memos copies;
 
-	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
+	uint64_t used_bytes, reserved_bytes; /* sums over all streams, which update them */
 };
 
 /* The lanes of a store, given the first, which may be NULL. */
@@ -133,19 +153,27 @@ lane_at(const struct lane *any, unsigned owner)
 /* lane_of_name - the lane of the same store in which a stream of that name belongs. */
 struct lane *lane_of_name(const struct lane *, struct str account, struct str name);
 
-/* lane_open - opens the store on the disk, which it takes over, and recovers the outbox in `memory`.
- * The first lane, which stands for all in lane_close, _commit, _due, _fork and _join.  NULL: why. */
+/*
+ * lane_open - opens the store on the disk, which it takes over, and recovers the outbox in
+ * `memory`.  Returns the first lane, which stands for all in lane_close, _commit, _due, _fork and
+ * _join; NULL on an error.
+ */
 struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store_options,
     void *memory, size_t bytes, struct err *);
 
-/* lane_close - commits, sends and frees.  checkpoint: the next start has no journal to replay.  That is
- *	also so if the store would otherwise bar earlier releases.
- * lane_abandon - instead of that, drops the open commit with its output, as a crash does. */
+/*
+ * lane_close - commits, sends and frees.  With `checkpoint`, or if earlier releases could not read
+ *	the store otherwise, it also leaves no journal to replay.
+ * lane_abandon - frees the lane and drops the open commit with its output, as a crash does.
+ */
 void lane_close(struct lane *, bool checkpoint);
 void lane_abandon(struct lane *);
 
-/* lane_has_room - whether a piece of work that stores `bytes` may begin.  It then meets no
- * WAIT_ROOM, except from bulk calls.  lane_room - the same as a result. */
+/*
+ * lane_has_room - whether work that stores `bytes` may begin.  If so, its store calls do not return
+ *	WAIT_ROOM, except for bulk operations.
+ * lane_room - the same, as RESULT_OK or WAIT_ROOM.
+ */
 bool lane_has_room(struct lane *, size_t bytes);
 
 static inline enum result
@@ -168,17 +196,21 @@ lane_withholds(const struct lane *l, enum space_use use)
 	return (store_rule(l->store, use) != SPACE_GO);
 }
 
-/* lane_dirty - flush it with this commit; `bytes` more will be written.  lane_clean - do not. */
+/* lane_dirty - schedules the state's flush() for this commit; it will write `bytes` more.
+ * lane_clean - cancels the flush. */
 void lane_dirty(struct lane *, struct dirty *, size_t bytes);
 void lane_clean(struct lane *, struct dirty *);
-void lane_flush(struct lane *); /* all of it now */
-bool lane_flush_all(struct lane *first); /* that of all owners; false: some has found no room */
+void lane_flush(struct lane *); /* writes the lane's dirty state to the store now */
+/*
+ * lane_flush_all - flushes every lane of the store.  false: some state did not fit into the commit.
+ */
+bool lane_flush_all(struct lane *first);
 
-/* lane_fire_timers, lane_fire_background - those that are due, until the slice is spent. */
+/* lane_fire_timers, lane_fire_background - run the due timers, until the slice is spent. */
 void lane_fire_timers(struct lane *, int64_t now);
 void lane_fire_background(struct lane *, int64_t now);
 
-/* lane_is_stalled - its disk has not finished a commit for LANE_STALLED_NS. */
+/* lane_is_stalled - whether the commit in flight has taken longer than LANE_STALLED_NS. */
 #define LANE_STALLED_NS (5 * NS_PER_S)
 static inline bool
 lane_is_stalled(const struct lane *l, int64_t now)
@@ -190,8 +222,8 @@ lane_is_stalled(const struct lane *l, int64_t now)
  * those that are durable.  Never waits. */
 void lane_commit(struct lane *, int64_t now);
 
-/* lane_events - what has happened to its commits and stores since the last call.
- * lane_wake - passes events to the timers of all its owners. */
+/* lane_events - returns and clears the WAIT_* events that commits and stores have caused.
+ * lane_wake - passes events to the timers of all lanes of the store. */
 static inline unsigned
 lane_events(struct lane *l)
 {
@@ -203,17 +235,18 @@ lane_events(struct lane *l)
 
 void lane_wake(struct lane *, unsigned events, int64_t now);
 
-/* lane_coming_events - those that a later lane_commit will find, since other threads cause them. */
+/* lane_coming_events - the WAIT_* events that other threads have caused or will cause, and that a
+ * later lane_commit will report. */
 unsigned lane_coming_events(const struct lane *first);
 
-/* lane_hurry - a lazy lane submits with this turn. */
+/* lane_hurry - has the open commit submitted as soon as possible, even if it could be delayed. */
 static inline void
 lane_hurry(struct lane *l)
 {
 	l->first->submit_at = 0;
 }
 
-/* lane_due - when it needs its next turn, unless the hub's bell rings before. */
+/* lane_due - the time at which the lane needs its next turn, unless the hub is woken earlier. */
 int64_t lane_due(struct lane *, int64_t now);
 
 /* lane_fork - until lane_join, each lane may be used by a thread of its own.  It has an equal part of
@@ -221,7 +254,8 @@ int64_t lane_due(struct lane *, int64_t now);
 void lane_fork(struct lane *);
 void lane_join(struct lane *);
 
-/* lane_backlog - bytes of output that are not sent; in a fork, as if all lanes held as much. */
+/* lane_backlog - bytes of unsent output.  While lanes run on their own threads, it assumes that
+ * each holds back as much as this one. */
 static inline uint64_t
 lane_backlog(const struct lane *l)
 {
@@ -230,14 +264,20 @@ lane_backlog(const struct lane *l)
 
 /* ---- bypassing the commits of the file store (lane_bypass.c) ---- */
 
-/* lane_use_bypass - before the streams are loaded: restores the changes that the file store has lost with an earlier process. */
+/*
+ * lane_use_bypass - lets the file lane send output through the memory lane, and restores the
+ * changes that a crashed process had answered in that way but not committed.  Call it before
+ * streams are loaded.
+ */
 void lane_use_bypass(struct lane *files, struct lane *memory);
 
 /*
- * lane_begin_bypass - before work on one stream, whose last other work was in `part`.  false: it takes the usual way.
- * lane_cancel_bypass - the work turns out to promise something that outlives the server.  Harmless outside a bypass.
- * lane_end_bypass - after true from the first.  false: the work has taken the usual way after all, as it does
- *	when it has changed more than the keys of that stream.
+ * Around work on one stream whose output need not wait for a commit of the file store.
+ * lane_begin_bypass - `part` is the value that lane.part had at the stream's last ordinary work.
+ *	false: the output has to wait as usual.
+ * lane_cancel_bypass - the work turns out to need a durable commit.  Harmless outside a bypass.
+ * lane_end_bypass - call it if lane_begin_bypass returned true.  false: the output waits after all,
+ *	for example because the work changed more than that stream's key-value state.
  */
 bool lane_begin_bypass(struct lane *, uint64_t part);
 bool lane_end_bypass(struct lane *, struct stream *, int64_t now);
@@ -248,7 +288,8 @@ lane_cancel_bypass(struct lane *l)
 	l->bypass.cancelled = true;
 }
 
-/* lane_is_overtaken - the output of a bypass has not left yet.  Later work of the first lane may depend on it. */
+/* lane_is_overtaken - whether the memory lane still has output to send for this file lane.  Later
+ * work may depend on that output, so the file lane must not commit or send yet. */
 static inline bool
 lane_is_overtaken(const struct lane *first)
 {
@@ -257,33 +298,46 @@ lane_is_overtaken(const struct lane *first)
 
 /* ---- output, all on one ring and so in order (lane_output.c) ---- */
 
-void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
-void lane_deliver(struct lane *, struct frame_pub *); /* likewise; a power cut may undo what it shows */
-void lane_tell_raft(struct lane *, struct frame_group *); /* likewise */
+/* lane_publish - queues a message until the commit is durable, and sets its serial number. */
+void lane_publish(struct lane *, struct frame_pub *);
+/* lane_deliver - as lane_publish, for a consumer's delivery, which may leave before the sync. */
+void lane_deliver(struct lane *, struct frame_pub *);
+/* lane_tell_raft - as lane_publish, for a frame to natsd-raft. */
+void lane_tell_raft(struct lane *, struct frame_group *);
 void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);
 
-/* lane_memo - it is added to the memos if the open commit becomes durable.
- * lane_use_memos - says to which, and calls `read` for those that an earlier process left unsent. */
+/*
+ * lane_memo - adds a record to the lane's memos (memos.h) once the open commit is durable.
+ * lane_use_memos - sets the lane's memos, and calls `read` for each memo that an earlier process
+ *	left in the outbox.
+ */
 void lane_memo(struct lane *, struct str memo);
 void lane_use_memos(struct lane *, struct memos *, memo_reader *read, void *arg);
 
-/* lane_finish - the request at that place has had its whole effect. */
+/* lane_finish - marks the request at this inbox position as finished, with the open commit. */
 void lane_finish(struct lane *, const struct hub_place *);
 
-/* lane_progress - its output so far is done: the next process gets it with VERDICT_STORED and `number`. */
+/* lane_progress - records how far an unfinished request has got.  After a crash, the next process
+ * receives the request with VERDICT_STORED and `number`. */
 void lane_progress(struct lane *, const struct hub_place *, uint64_t number);
 
-/* For lane.c: verdicts for what an earlier process finished; held output; committed output. */
+/*
+ * For lane.c.
+ * lane_recover_output - writes the verdicts of the requests that an earlier process finished.
+ * lane_release_held - moves the output in `held` to the outbox.
+ * lane_send - sends the committed output.
+ */
 void lane_recover_output(struct lane *);
 void lane_release_held(struct lane *);
 void lane_send(struct lane *);
 
 /*
  * For lane_bypass.c.
- * lane_pass_held - what is held from that byte on becomes output of the other lane.
- * lane_memo_copy - as lane_memo, for `copies`.
- * lane_read_unsent_copies - those of an earlier process.  Returns the position behind the last; 0: there is none.
+ * lane_pass_held - moves the output in `held`, from byte `from` on, to the lane `to`.
+ * lane_memo_copy - as lane_memo, but the record goes to the lane's `copies`.
+ * lane_read_unsent_copies - calls `read` for each such record that an earlier process left in the
+ *	outbox.  Returns the position after the last one; 0: there is none.
  */
 void lane_pass_held(struct lane *, size_t from, struct lane *to);
 void lane_memo_copy(struct lane *, struct str copy);

@@ -1,14 +1,16 @@
 /*
- * Work that bypasses the commits of the file store (lane.h).
+ * Work whose output leaves without waiting for a commit of the file store (lane.h).
  *
- * Its records are in the open commit as usual, and a copy of them is a memo of the memory lane:
+ * Its changes join the open commit as usual.  To survive a crash, a copy of them is kept as a memo
+ * (memos.h) of the memory lane:
  *
- *	i64 when it was made, u64 the stream's uid, u64 its number, u64 the end of the file lane's outbox,
- *	str16 account, str16 stream, and the changes as stream_copy_keys has written them
+ *	i64 time, u64 the stream's uid, u64 the copy's number, u64 the end of the file lane's
+ *	outbox, str16 account, str16 stream, and the changes as stream_copy_keys writes them
  *
- * The copies of a stream are numbered, and BYPASS_KEY has the last number in the same commit as the changes.  So the next
- * process needs exactly the copies that follow the number which it finds.  A commit with a mark beyond that end has the
- * changes too, unless an earlier release made it.  That release has not seen the copy, which is then out of date.
+ * A stream's copies are numbered, and BYPASS_KEY stores the last number in the same commit as the
+ * changes.  So after a crash, exactly the copies with higher numbers are restored.  A copy is
+ * ignored if a commit has recorded a later outbox position: either that commit has the changes, or
+ * an earlier release made it without knowing the copy, which is then outdated.
  */
 #include "config.h"
 
@@ -48,7 +50,8 @@ flush_nothing(struct dirty *d)
 	return (RESULT_OK);
 }
 
-/* While the memory lane has a backlog, more of it would keep the file store from committing. */
+/* Whether a bypass may begin.  It may not while the memory lane has unsent output, since the file
+ * store cannot commit until the output of every bypass has left. */
 static bool
 is_open(struct lane *l, uint64_t part)
 {
@@ -72,7 +75,7 @@ lane_begin_bypass(struct lane *l, uint64_t part)
 	return (true);
 }
 
-/* The state that the work has made dirty.  false: some remains. */
+/* Flushes the state that became dirty since lane_begin_bypass.  false: some remains dirty. */
 static bool
 flush_own(struct lane *l)
 {
@@ -107,7 +110,8 @@ write_head(struct lane *l, struct stream *stored, uint64_t number, int64_t now)
 	to->len += bytes;
 }
 
-/* Ends the work's output with the copy of its records.  false: they are not all keys of that stream. */
+/* Appends a copy of the work's store changes to its output, for recovery after a crash.  false: the
+ * work changed more than this stream's key-value state, or the store failed. */
 static bool
 add_copy(struct lane *l, struct stream *stored, int64_t now)
 {
@@ -146,9 +150,11 @@ lane_end_bypass(struct lane *l, struct stream *stored, int64_t now)
 	return (true);
 }
 
-/* ---- in the next process ---- */
+/* ---- recovery after a restart ---- */
 
-/* The copies may be of two commits, and the journal may be full. */
+/*
+ * The restored changes may span two commits and fill the journal, so it retries after a checkpoint.
+ */
 static enum result
 restore_key(struct lane *l, struct stream *stored, struct str key, struct str value, struct err *err)
 {

@@ -14,7 +14,10 @@
 
 enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_MEMO, ENTRY_PROGRESS };
 
-/* After an upgrade: an earlier release has queued two replies to a large message, each behind its condition. */
+/*
+ * Found only in an outbox inherited from an earlier release.  That queued two replies to a large
+ * publish, each preceded by this entry, which says whether it is the reply for a successful write.
+ */
 struct condition {
 	uint64_t uid, first, last;
 	bool written;
@@ -25,15 +28,17 @@ struct progress {
 	uint64_t verdict;
 };
 
-/* It begins the ENTRY_MEMO of a bypass, which an earlier release so takes for an expired one. */
+/* Prefix of an ENTRY_MEMO that holds a copy of bypassed changes (lane_bypass.c).  An earlier
+ * release reads it as the expiry time 0, and ignores the memo. */
 #define COPY_TAG STR("\0\0\0\0\0\0\0\0")
 
 #define HELD_KEPT_BYTES ((size_t)1 << 20)
-#define RESERVE_BYTES ((size_t)32 << 20) /* of the outbox, for entries that may not be dropped */
+/* Outbox space that messages leave free, for entries that must not be dropped. */
+#define RESERVE_BYTES ((size_t)32 << 20)
 
 /* ---- appending ---- */
 
-struct held_head { /* the body follows */
+struct held_head { /* precedes the body of each entry in lane.held */
 	uint32_t bytes;
 	uint16_t type;
 };
@@ -109,7 +114,8 @@ lane_tell_raft(struct lane *l, struct frame_group *f)
 	f->tail.serial = next_serial(l);
 	bytes = frame_group_size(f);
 	if (bytes > frame_max(FRAME_GROUP) || bytes > outbox_room(&l->first->outbox))
-		fatal("JetStream cannot pass %zu bytes to natsd-raft", bytes); /* a gap must not be committed */
+		/* Dropping the frame would let Raft commit a log with a gap. */
+		fatal("JetStream cannot pass %zu bytes to natsd-raft", bytes);
 	out = append(l, FRAME_GROUP, bytes);
 	frame_group_encode(&out, f);
 }
@@ -219,7 +225,7 @@ lane_recover_output(struct lane *l)
 	}
 }
 
-/* Empty: the entry is of another kind. */
+/* The copy that lane_memo_copy has put into this entry; empty for any other entry. */
 static struct str
 copy_in(const struct outbox_entry *entry)
 {
@@ -257,7 +263,8 @@ lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg
 	}
 }
 
-/* If any write has failed, it may be this one, so the publisher gets neither reply. */
+/* Whether to send the reply that follows a struct condition.  If the journal showed any failed
+ * write, it may be this message's, so the publisher gets neither success nor failure. */
 static bool
 holds(const struct lane *l, const struct condition *c)
 {
@@ -277,7 +284,8 @@ send_entry(struct lane *l)
 		wanted = holds(l, (const void *)entry.body.p);
 		next = outbox_read(&l->outbox, next, &entry);
 	}
-	/* This process has told the front all its subscriptions, and would never end those of an earlier one. */
+	/* Drop subscription changes of an earlier process.  This one has announced its own
+	 * subscriptions, and would never remove the others. */
 	if ((entry.type == FRAME_SUB || entry.type == FRAME_UNSUB) && l->send_at < l->recovered_end)
 		wanted = false;
 	if (entry.type == ENTRY_FINISHED) {

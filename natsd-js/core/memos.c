@@ -8,7 +8,9 @@
 #define FILE_MAX ((size_t)512 << 20)
 #define GROWTH_BYTES ((size_t)256 << 10)
 
-/* The file is a row of str32; a crash may cut the last one short. */
+/*
+ * The file is a sequence of memos, each with a 32-bit length; a crash may cut the last one short.
+ */
 static void
 encode(struct buf *to, struct str memo)
 {

@@ -9,20 +9,20 @@
 #include "common/base/str.h"
 #include "common/disk/disk.h"
 
-struct memos { /* zeroed but for the first three */
+struct memos { /* to initialise, set the first three members and zero the rest */
 	struct disk *disk;
 	const char *file;
-	bool has_own_clock; /* they expire only by memos_advance */
+	bool has_own_clock; /* memos expire by `clock`, which only memos_advance moves */
 	int64_t clock, last_expiry;
-	size_t bytes, compacted_bytes; /* of the file: now, and after it was last rewritten */
+	size_t bytes, compacted_bytes; /* file size now, and after the last rewrite */
 };
 
-/* memos_load - calls `read` for each that has not expired.  Before the first memos_add. */
+/* memos_load - calls `read` for each memo that has not expired.  Call it before any memos_add. */
 typedef void memo_reader(void *arg, struct str memo);
 void memos_load(struct memos *, memo_reader *read, void *arg);
 void memos_add(struct memos *, struct str memo);
 
-/* memos_advance - sets their own clock.  The file goes when all have expired. */
+/* memos_advance - sets the clock by which the memos expire, and removes the file once all have. */
 void memos_advance(struct memos *, int64_t clock);
 
 #endif

@@ -107,7 +107,7 @@ timer_wait(struct timers *all, struct timer *t, unsigned events, int64_t now)
 		place_at(all, t, now + WAIT_LIMIT_NS);
 		t->at_limit = true;
 	}
-	if (events == 0) /* the retry after a failure */
+	if (events == 0) /* a retry after a failure waits only for its time */
 		note_deadline(t, t->at);
 	if (all->doubted == t)
 		all->doubted = NULL;
@@ -124,7 +124,8 @@ timer_resume(struct timers *all, struct timer *t, enum result r, int64_t now)
 		timer_wait(all, t, is_unfinished(r) ? r : 0u, now);
 }
 
-/* At least one timer of each list becomes due, so a turn follows for the rest. */
+/* Makes woken timers due until the slice ends.  It takes at least one, whose firing causes another
+ * turn for the rest. */
 static void
 wake_some(struct timers *all, struct waiters *w, int64_t now)
 {

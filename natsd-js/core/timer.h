@@ -20,17 +20,17 @@
 
 #define TIMER_NEVER INT64_MAX
 #define WAIT_LIMIT_NS (100 * NS_PER_MS)
-#define CROWD_SIZE 16u		      /* waiters that a frequent event wakes at once */
-#define CROWD_DELAY_NS (5 * NS_PER_MS) /* after which the others follow */
+#define CROWD_SIZE 16u		      /* waiting timers that WAIT_ROOM or WAIT_PEER wakes at once */
+#define CROWD_DELAY_NS (5 * NS_PER_MS) /* delay for the waiting timers beyond CROWD_SIZE */
 #define EVENT_SETS (2u * WAIT_PEER / WAIT_ROOM)
 
-struct timer { /* a member of its owner, who sets `fire` */
+struct timer { /* embedded in the object that it serves, which sets `fire` */
 	void (*fire)(struct timer *);
 	int64_t at;
-	uint32_t place; /* in the heap, from 1; 0: not set */
-	bool local;	/* it may fire while its lane is forked */
-	uint8_t events; /* any of these makes it due before its time */
-	bool at_limit;	/* only WAIT_LIMIT_NS has set its time */
+	uint32_t place; /* position in the heap, from 1; 0: the timer is not set */
+	bool local;	/* may fire on its lane's own thread (lane_fork), not only the hub's */
+	uint8_t events; /* WAIT_* events that make the timer due before `at` */
+	bool at_limit;	/* `at` is only the WAIT_LIMIT_NS timeout of a wait */
 #ifdef NATSD_KILLPOINTS
 	int64_t deadline; /* the earliest time that its owner has asked for; 0: none */
 #endif
@@ -40,11 +40,13 @@ struct timer { /* a member of its owner, who sets `fire` */
 struct timers { /* zeroed: empty */
 	struct heap heap;
 	uint32_t waiting;
-	const struct timer *doubted; /* the limit has fired it, and it has not waited again */
+	/* The timer that fired only because its wait timed out, unless it has waited again.  It
+	 * reveals a missing js_signal. */
+	const struct timer *doubted;
 	struct waiters {
 		TAILQ_HEAD(, timer) list; /* the oldest first */
 		uint32_t count;
-		uint32_t woken; /* an event has happened for so many, and they are not due yet */
+		uint32_t woken; /* timers in `list` that have had their event but are not due yet */
 	} waiters[EVENT_SETS];
 };
 
@@ -59,12 +61,15 @@ later(int64_t at, int64_t ns)
 	return (sum);
 }
 
-struct clocks { /* read at one moment */
+struct clocks { /* the wall clock and the monotonic clock, read at the same moment */
 	int64_t wall, now;
 };
 
-/* clocks_shift - what turns the wall times of a record into monotonic ones, given the writer's wall time.  A record
- * from the future counts as written now, so that no wait outlasts its own length. */
+/*
+ * clocks_shift - the offset to add to a stored record's wall times to get monotonic times.
+ * `written` is the wall time at which it was stored.  A record from the future counts as written
+ * now, so that a clock that was set back prolongs no wait.
+ */
 static inline int64_t
 clocks_shift(struct clocks c, int64_t written)
 {
@@ -77,25 +82,31 @@ earlier_of(int64_t a, int64_t b)
 	return (a < b ? a : b);
 }
 
-void timer_set(struct timers *, struct timer *, int64_t at); /* ends a wait; TIMER_NEVER stops it */
-void timer_stop(struct timers *, struct timer *);	     /* fine when it is not set */
+/* timer_set - sets the time, and cancels any wait for events.  TIMER_NEVER stops the timer. */
+void timer_set(struct timers *, struct timer *, int64_t at);
+void timer_stop(struct timers *, struct timer *);	     /* harmless if the timer is not set */
 
-/* timer_advance - sets it, unless it is set to an earlier time. */
+/* timer_advance - sets the timer to `at`, unless it is already set to an earlier time. */
 void timer_advance(struct timers *, struct timer *, int64_t at);
 
 /*
- * timer_resume - after work that has ended with this result.  The timer fires in the next turn, or after the event,
- *	or WAIT_LIMIT_NS after a failure.  An earlier time and other events stay in force.  RESULT_OK sets nothing.
- * timer_wait - the same for any of a set of events.
- * timers_wake - makes the timers due that wait for one of the events.  Those beyond the slice follow in the next calls.
- *	A busy server has WAIT_ROOM and WAIT_PEER in every turn, so a crowd that waits only for those is delayed.
+ * timer_resume - reschedules work by its result: for the next turn (RESULT_AGAIN), for a WAIT_*
+ *	event, or WAIT_LIMIT_NS after a failure.  An earlier time and other awaited events stay in
+ *	force.  RESULT_OK sets nothing.
+ * timer_wait - has the timer fire at any of the events, or after WAIT_LIMIT_NS.
+ * timers_wake - makes the timers due that wait for one of the events; if the slice ends, later
+ *	calls continue.  A busy server signals WAIT_ROOM and WAIT_PEER in every turn, so beyond
+ *	CROWD_SIZE the timers that wait only for those are delayed.
  */
 void timer_resume(struct timers *, struct timer *, enum result, int64_t now);
 void timer_wait(struct timers *, struct timer *, unsigned events, int64_t now);
 void timers_wake(struct timers *, unsigned events, int64_t now);
 
-/* timers_next - when the first timer is due.  timers_fire - stops that timer and calls it.
- * It returns the events that the work has waited for, if the limit alone has woken it and yet it waits no more. */
+/*
+ * timers_next - when the first timer is due.
+ * timers_fire - stops that timer and calls it.  Returns 0, unless its wait had timed out and the
+ *	work could go on nevertheless; then it returns the events that nobody has signalled.
+ */
 int64_t timers_next(const struct timers *);
 bool timers_next_is_local(const struct timers *);
 unsigned timers_fire(struct timers *, int64_t now);
