@@ -14,7 +14,8 @@
 #define MESSAGES_DEFAULT 1000
 #define STAGED_MAX ((size_t)64 << 20)
 #define ALL_STAGED_MAX (UINT64_C(1) << 30)
-#define CHANGES_PER_MESSAGE 3u /* itself, its id, and what it displaces */
+/* Store changes for one message: its append, its id, and the removal of an older message. */
+#define CHANGES_PER_MESSAGE 3u
 
 size_t
 atomic_staged_size(const struct store_message *m)
@@ -60,7 +61,7 @@ check_count(struct publish *p, uint64_t count)
 	    api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%" PRId64, most));
 }
 
-/* All of it has to fit into one commit, with the list of the removals that cannot be done at once. */
+/* The whole batch must fit into one commit, with the list of its purges that are left for later. */
 int
 atomic_check_size(struct publish *p, struct atomic_size size)
 {
@@ -79,7 +80,8 @@ check_bytes(struct publish *p, const struct batch *b)
 	return (atomic_check_size(p, (struct atomic_size){ .journal = b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) }));
 }
 
-/* Staged messages are in memory.  An account gets no more of that than it leaves to the others. */
+/* The messages of open batches are held in memory.  An account may use no more of the budget for
+ * them than remains free for other accounts. */
 int
 atomic_check_memory(struct publish *p, size_t bytes)
 {
@@ -111,7 +113,7 @@ find_or_open(struct publish *p, struct batch **b, uint64_t *seq)
 	return (0);
 }
 
-/* reason: for the advisory; NULL: none.  -1. */
+/* Discards the batch, and publishes an advisory unless `reason` is NULL.  Always returns -1. */
 static int
 abandon(struct batch *b, const char *reason)
 {
@@ -121,7 +123,8 @@ abandon(struct batch *b, const char *reason)
 	return (-1);
 }
 
-/* "eob" commits the batch without this message. */
+/* Checks the next message of a batch; on failure, discards the batch and returns -1.  The header
+ * "Nats-Batch-Commit: eob" commits the batch without this message. */
 static int
 admit(struct publish *p, struct batch *b, uint64_t seq)
 {
@@ -137,7 +140,8 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 		(void)publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
 		return (abandon(b, "incomplete"));
 	}
-	if (lane_withholds(p->stream->lane, USE_MESSAGE)) { /* it would be staged as state, which a full disk still takes */
+	/* An open batch is saved as stream state, which the store accepts even on a full disk. */
+	if (lane_withholds(p->stream->lane, USE_MESSAGE)) {
 		(void)publish_refuse(p, API_INSUFFICIENT_RESOURCES);
 		return (abandon(b, "incomplete"));
 	}
@@ -163,7 +167,7 @@ batch_take_atomic(struct request *rq, struct publish *p)
 	} else if (find_or_open(p, &b, &seq) != 0) {
 		publish_nak(rq, &p->why);
 		if (b != NULL && commits && p->why.error == API_ACCOUNT_RESOURCES_EXCEEDED)
-			batch_close(b); /* or its bytes would keep the account full until the timeout */
+			batch_close(b); /* or it fills the account's quota until it times out */
 	} else if (admit(p, b, seq) != 0) {
 		publish_nak(rq, &p->why);
 	} else if (commits) {

@@ -11,7 +11,10 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/diagnosis.h"
 
-#define DENIAL_NS (500 * NS_PER_MS) /* for which the denials of later deliveries may still be on their way */
+/*
+ * How long after a denied delivery the front's reports of later denials may still be on their way.
+ */
+#define DENIAL_NS (500 * NS_PER_MS)
 #define ANSWER_NS (30 * NS_PER_S)   /* in place of ack_wait, for a consumer without one */
 #define BACKLOG_TEXT_MAX 96
 #define PULLS_SEEN 512u
@@ -29,7 +32,7 @@ undelivered(const struct js_consumer *c)
 	return (consumer_left(c) + c->progress.open.queued);
 }
 
-/* The first number is the consumer's num_pending. */
+/* Formats the numbers of messages to deliver (num_pending) and to redeliver. */
 static const char *
 backlog_text(const struct js_consumer *c, char text[BACKLOG_TEXT_MAX])
 {
@@ -65,8 +68,11 @@ consumer_track_denial(struct js_consumer *c, const struct ack_subject *a)
 	last->wall = c->js->wall;
 }
 
-/* The front reports no successes.  So a denial ends with a later delivery that is not denied too, or when a
- * subscriber on another server acknowledges the message. */
+/*
+ * Whether the subscriber's permissions drop the deliveries.  The front reports only denials, so the
+ * condition ends with a later delivery that is not denied, or when a subscriber on another server
+ * acknowledges the message.
+ */
 static bool
 is_denied(struct js_consumer *c, struct diagnosis *d)
 {
@@ -117,7 +123,7 @@ is_busy(const struct js_consumer *c, struct diagnosis *d)
 	return (!c->left_known && diagnose(d, CAUSE_BUSY, 0, "The consumer has not finished counting its messages."));
 }
 
-/* ---- it has no message to deliver ---- */
+/* ---- the consumer has no message to deliver ---- */
 
 static bool
 gets_no_input(const struct js_stream *s, struct diagnosis *d)
@@ -143,7 +149,9 @@ awaits_letters(const struct js_consumer *c, struct diagnosis *d)
 	    COUNT_ARG(c->progress.open.letters, "dead letter")));
 }
 
-/* True if a later message was delivered after the last of the exhausted ones had timed out. */
+/*
+ * True if a newer message was delivered after the last message that used up max_deliver timed out.
+ */
 static bool
 has_moved_on(const struct js_consumer *c)
 {
@@ -172,7 +180,7 @@ has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 	if (open->open > 0)
 		return (diagnose(d, CAUSE_AWAITING_ACK, c->delivered_wall,
 		    "All is delivered, with " COUNT_FMT " unacknowledged.", COUNT_ARG(open->open, "message")));
-	/* No delivery is open, so those that count as repeated were given up. */
+	/* No delivery awaits an ack, so the redelivered messages have used up max_deliver. */
 	return (open->repeated > 0 && !has_moved_on(c) && diagnose(d, CAUSE_EXHAUSTED, 0,
 	    "Nothing is left but " COUNT_FMT " whose max_deliver of %" PRId64 " is used up.",
 	    COUNT_ARG(open->repeated, "message"), c->config->max_deliver));
@@ -208,7 +216,7 @@ explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 		    "The consumer has reached the end of the stream, at sequence %" PRIu64 "%s.", last, origins);
 }
 
-/* ---- it has messages to deliver ---- */
+/* ---- the consumer has messages to deliver ---- */
 
 static bool
 awaits_keys(const struct js_consumer *c, struct diagnosis *d)
@@ -228,14 +236,15 @@ has_most_unacknowledged(const struct js_consumer *c)
 	return (c->config->max_ack_pending > 0 && consumer_unacknowledged(c) >= c->config->max_ack_pending);
 }
 
-/* Redeliveries are not held by the limit. */
+/* max_ack_pending does not hold back redeliveries, so it blocks only if none is queued. */
 static bool
 is_at_ack_limit(const struct js_consumer *c)
 {
 	return (c->progress.open.queued == 0 && has_most_unacknowledged(c));
 }
 
-/* A new process or leader knows only the time of the last message's delivery, until that is repeated. */
+/* The wall time at which max_ack_pending was reached; 0: unknown.  After a restart or a change of
+ * leader, the time of the newest message's delivery is used, unless it was redelivered. */
 static int64_t
 ack_limit_wall(struct js_consumer *c)
 {
@@ -359,7 +368,8 @@ explain_backlog(struct js_consumer *c, struct diagnosis *d)
 		    COUNT_ARG(undelivered(c), "message"));
 }
 
-/* They need an operator, also while other messages flow or have a cause of their own. */
+/* Adds to the diagnosis that dead letters cannot be stored.  An operator must learn of that even if
+ * other messages flow, or are held up for another reason. */
 static void
 add_refused_letters(const struct js_consumer *c, struct diagnosis *d)
 {
@@ -392,7 +402,8 @@ consumer_write_diagnosis(struct json_out *j, struct js_consumer *c)
 	diagnosis_write(j, &d);
 }
 
-/* A busy consumer meets its limits all the time.  It is stuck once its client's answer is overdue. */
+/* True if the wait is still normal.  A busy consumer reaches its limits all the time, so it counts
+ * as stuck only once its client's response is overdue. */
 static bool
 expects_answer(const struct js_consumer *c, const struct diagnosis *d)
 {
@@ -400,7 +411,8 @@ expects_answer(const struct js_consumer *c, const struct diagnosis *d)
 
 	if (d->cause == CAUSE_DEAD_LETTER)
 		return (!has_refused_letters(c));
-	if (d->cause == CAUSE_NO_SUBSCRIBER && str_starts(c->stream->name, STR("$MQTT_"))) /* its device sleeps */
+	/* An MQTT session has no subscriber while its device is offline, which is normal. */
+	if (d->cause == CAUSE_NO_SUBSCRIBER && str_starts(c->stream->name, STR("$MQTT_")))
 		return (true);
 	return ((d->cause == CAUSE_MAX_ACK_PENDING || d->cause == CAUSE_FLOW_CONTROL || d->cause == CAUSE_NO_PULL) &&
 	    d->since_wall != 0 && c->js->wall - d->since_wall < patience);

@@ -1,6 +1,7 @@
 /*
- * Consumers follow their stream.  The stream's filter tree finds those that a subject concerns, so a
- * message costs nothing for the others.  What concerns very many is left to consumer_news.c.
+ * Tells consumers of the messages that their stream gains and loses.  The stream's filter tree
+ * finds the consumers that match a subject, so the others cost nothing.  A change that concerns
+ * very many consumers is queued instead (consumer_news.c).
  */
 #include "config.h"
 
@@ -10,11 +11,16 @@
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
 
-#define CURSOR_STEPS 32u /* to store a consumer's position */
+#define CURSOR_STEPS 32u /* work steps charged for storing a consumer's position */
 #define LOSS_STEPS 4u
-#define BATCH_SHARES 32u /* an atomic batch may visit as many consumers as so many single messages */
+/*
+ * A whole atomic batch may update as many consumers at once as this number of single messages may.
+ */
+#define BATCH_SHARES 32u
 
-/* Several filters of one consumer may match. */
+/*
+ * True once for each search of the filter tree, in which several filters of a consumer may match.
+ */
 static bool
 first_visit(struct js_consumer *c)
 {
@@ -31,7 +37,7 @@ count_down(void *left, void *consumer)
 	return ((*(uint64_t *)left)-- > 0);
 }
 
-/* For one change. */
+/* The most consumers that one arrival or removal may update at once. */
 static uint64_t
 most_visited(const struct js_stream *s)
 {
@@ -161,7 +167,7 @@ lose_pending(struct js_consumer *c, uint64_t seq)
 	c->counted.left -= seq <= c->counted.upto;
 }
 
-/* Of a message that matches the consumer's filters. */
+/* Updates a consumer after the removal of a message that matches its filters. */
 static void
 lose_matching(struct js_consumer *c, const struct stream_change *loss)
 {
@@ -213,7 +219,8 @@ consumer_track_refiltered(struct js_consumer *c)
 		c->stream->refiltered_below = c->progress.settled_from;
 }
 
-/* A consumer's skip_to says nothing about the arrivals among the news that it has not had. */
+/* Whether the consumer may still have to deliver a message up to `last`.  No message below skip_to
+ * matches its filters, but skip_to is outdated while stream changes are queued for the consumer. */
 static bool
 may_await(const struct js_consumer *c, uint64_t last)
 {
@@ -249,7 +256,8 @@ consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str su
 		STEPS_UNIT(lose_at_once(s, &loss));
 }
 
-/* The consumer's own search may have found a message damaged, and has then passed it already. */
+/* Applies a queued stream change to a consumer.  The consumer may be past the message already, if
+ * its own search found that message damaged. */
 void
 consumer_follow_late(struct js_consumer *c, const struct stream_change *change)
 {
@@ -283,7 +291,7 @@ is_covered(const struct js_consumer *c, struct filter filter)
 	return (n > 0);
 }
 
-/* It goes on behind the purged messages, as if it had delivered them. */
+/* Moves the consumer past the purged messages, as if it had delivered them. */
 static void
 skip_purged(struct js_consumer *c, struct purge_followers *p, struct filter filter)
 {
@@ -311,7 +319,7 @@ list_follower(void *arg, void *consumer)
 	return (list->len / sizeof(consumer) <= consumers_at_once(c->stream));
 }
 
-/* false: they are too many. */
+/* Lists the consumers whose filters overlap the purge's.  false: there are too many to list. */
 static bool
 list_followers(const struct js_stream *s, struct filter filter, struct buf *list)
 {
@@ -320,7 +328,7 @@ list_followers(const struct js_stream *s, struct filter filter, struct buf *list
 	return (filter_tree_overlap(&s->filters, filter_is_any(filter) ? STR(">") : filter.text, list_follower, list));
 }
 
-/* NULL: all have followed. */
+/* The next consumer to update for a purge; NULL: all are done. */
 static struct js_consumer *
 next_follower(const struct js_stream *s, struct purge_followers *p)
 {

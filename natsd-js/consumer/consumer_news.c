@@ -1,12 +1,13 @@
 /*
- * News are arrivals and removals that concern more consumers than one turn can visit.  Each consumer catches up
- * with them before it counts, delivers or takes an acknowledgement, and rounds in the background
- * bring them to all others.
+ * "News" is a stream's queue of message arrivals and removals that concern more consumers than one
+ * turn can update.  A consumer applies the queue before it counts, delivers or takes an
+ * acknowledgement, and background rounds apply it to all other consumers.
  *
- * Later changes that concern few consumers overtake the news.  Their order does not matter, because a consumer
- * that is behind keeps its position or else counts anew.
+ * Later changes that concern few consumers are applied at once, ahead of the queue.  The order does
+ * not matter, because a consumer with queued changes either stays where it is or recounts.
  *
- * A crash loses no arrival, since the counts are then made anew.  Removals are stored until all have had them.
+ * Arrivals are not stored, since pending messages are recounted after a crash.  Removals are stored
+ * until all consumers have applied them.
  */
 #include "config.h"
 
@@ -14,13 +15,14 @@
 
 #define LOSSES_KEY STR("losses")
 #define LOSS_BYTES (2 * 8 + 1)
-#define NEWS_MAX 256u /* at which the stream is busy */
+#define NEWS_MAX 256u /* queued changes at which the stream's requests have to wait */
 
 struct news {
 	struct js_stream *stream;
 	struct buf list; /* struct stream_change *; the newest has the number stream->news_end - 1 */
 	struct name_walk walk;
-	size_t in_round; /* the oldest so many are done with when it ends */
+	/* Number of oldest changes to drop when this round over the consumers ends. */
+	size_t in_round;
 	struct timer timer;
 	struct dirty dirty;
 };
@@ -45,7 +47,8 @@ news_is_outstanding(const struct js_stream *s)
 
 /* ---- one consumer ---- */
 
-/* A failing disk must not keep reads and purges waiting. */
+/* Applying a change needs room in the commit only if it removes a delivered message.  While the
+ * journal fails no room is demanded, so that reads and purges do not wait. */
 static bool
 has_room_for(struct js_consumer *c, const struct stream_change *change)
 {
@@ -76,7 +79,7 @@ consumer_catch_up(struct js_consumer *c)
 	return (RESULT_OK);
 }
 
-/* NEWS_MAX and the size of an atomic batch bound it. */
+/* Ignores the end of the slice.  NEWS_MAX and the size of an atomic batch bound the work. */
 void
 consumer_catch_up_at_once(struct js_consumer *c)
 {
@@ -115,7 +118,8 @@ losses_changed(struct news *n)
 	lane_dirty(n->stream->lane, &n->dirty, LOSS_BYTES + (n->dirty.listed ? 0 : n->list.len * 3 + STORE_CHANGE_BYTES));
 }
 
-/* A repair may have brought the message back. */
+/* Whether a stored removal still holds: a repair from another replica may have restored the
+ * message. */
 static bool
 is_gone(struct js_stream *s, const struct stream_change *loss)
 {

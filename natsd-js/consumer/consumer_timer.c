@@ -1,6 +1,7 @@
 /*
- * A consumer has one timer.  When it fires, each part does what is due and asks for the next time
- * with consumer_due; an idle durable consumer asks for none.
+ * A consumer has one timer for all its work: deliveries, pulls, pauses and inactivity.  When it
+ * fires, each of these does what is due and asks for its next time with consumer_due.  An idle
+ * durable consumer leaves the timer unset.
  */
 #include "config.h"
 
@@ -9,9 +10,13 @@
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
 
-#define CLOCK_CHECK_NS (5 * NS_PER_S) /* a pause ends by the wall clock, which may be set forward */
+/* How often a paused consumer checks the wall clock, which may be set forward. */
+#define CLOCK_CHECK_NS (5 * NS_PER_S)
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
-#define INACTIVE_SLACK (100 * NS_PER_MS) /* a client that pulls just in time still finds it */
+/*
+ * Added to inactive_threshold, so that a client that pulls just in time still finds its consumer.
+ */
+#define INACTIVE_SLACK (100 * NS_PER_MS)
 
 static bool
 has_clients(const struct js_consumer *c)
@@ -40,7 +45,9 @@ tend_pause(struct js_consumer *c)
 	c->paused = left > 0;
 }
 
-/* A client may still be working on what it has pulled, so the latest deadline counts as activity. */
+/*
+ * A client may still be working on pulled messages, so active_at moves to the latest ack deadline.
+ */
 static enum result
 count_deadlines(struct js_consumer *c)
 {

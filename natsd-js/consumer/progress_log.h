@@ -1,8 +1,9 @@
 /*
- * progress_log - where the progress of a consumer is logged: in the store's journal, or also in a replicated log.
+ * progress_log - where a consumer's progress is logged: in the store's journal, or also in a Raft
+ * log.
  *
- * Either way the consumer changes at once; its output waits for the commit.  It begins with
- * journal_consumer_log.  One that is assigned to this server gets the table of replica/.
+ * Either way the consumer changes at once, and its output waits for the commit.  Every consumer
+ * starts with journal_consumer_log; in a cluster, replica/ installs its own consumer_log_ops.
  */
 #ifndef NATSD_JS_CONSUMER_PROGRESS_LOG_H
 #define NATSD_JS_CONSUMER_PROGRESS_LOG_H
@@ -12,54 +13,65 @@
 struct js_consumer;
 struct proposal;
 
-/* What a replicated log has to know. */
+/* A change of a consumer, as it is reported to the consumer's log. */
 struct consumer_event {
 	enum {
-		EVENT_PROPOSAL, /* it is about to be applied */
-		EVENT_POSITION, /* the position or bounds have changed; with a key, so has its bookmark, to at.seq */
+		EVENT_PROPOSAL, /* `proposal` is about to be applied */
+		/* The consumer's position or bounds have changed.  If an ordering `key` is given,
+		 * its first held-back message is now at.seq. */
+		EVENT_POSITION,
 		EVENT_LOSS,	/* the message of the delivery `at` is gone */
-		EVENT_LETTER,	/* that delivery has become a dead letter, which is to be sent */
+		EVENT_LETTER,	/* the delivery `at` has become a dead letter, to be sent */
 		EVENT_PULL_BEGINS,
 		EVENT_PULL_ENDS,
-		EVENT_EXPIRED, /* it has been inactive, and the log deletes it now or soon */
+		EVENT_EXPIRED, /* the consumer is inactive; the log deletes it now or soon */
 		EVENT_DELETED, /* the consumer is about to be deleted, so its log goes */
-		EVENT_MOVED,   /* the same, but it lives on at other servers and announces nothing */
+		/* Like EVENT_DELETED, without an advisory: it moves to other servers. */
+		EVENT_MOVED,
 	} kind;
 	struct position at;
 	uint64_t key;
-	struct str reply; /* of the pull */
+	struct str reply; /* reply subject of the pull that begins or ends */
 	const struct proposal *proposal;
 };
 
 struct consumer_log_status {
-	struct progress *progress; /* The log has committed it; a leader runs ahead. */
-	uint64_t settled_from; /* for the consumer's present filters */
+	struct progress *progress; /* as committed by the log; a leader's own is ahead */
+	/* Below this sequence, messages that match the present filters may have been skipped
+	 * without an acknowledgement. */
+	uint64_t settled_from;
 	bool replaying;	       /* the log is read again, so the progress is an old one */
 	bool provisional;      /* the log lacks the consumer's first sequence, or a change of its filters */
 	bool followed;	       /* the consumer is a follower, whose own progress is outdated */
 	bool pauses;	       /* the leadership changes, so the consumer waits with WAIT_PEER */
-	uint64_t proposed, confirmed; /* its items in the log, if it reads a follower's copy of its stream; else 0 */
+	/* Numbers of log items proposed and committed; 0 if this server leads the stream. */
+	uint64_t proposed, confirmed;
 };
 
 struct consumer_log_ops {
-	bool assigned; /* by a meta leader, which alone updates and deletes it */
+	bool assigned; /* in a cluster: only the meta leader updates and deletes the consumer */
 
 	void (*record)(struct js_consumer *, const struct consumer_event *);
 	struct consumer_log_status (*status)(struct js_consumer *);
-	bool (*has_room)(const struct js_consumer *); /* for a further delivery */
-	void (*free)(struct js_consumer *); /* what is stored stays */
+	/* Whether the log can take another delivery. */
+	bool (*has_room)(const struct js_consumer *);
+	void (*free)(struct js_consumer *); /* frees the log's memory, not its stored data */
 };
 
 extern const struct consumer_log_ops journal_consumer_log;
 
-/* consumer_shown_deliveries - the open ones for its info: a follower shows those of its log.
+/*
+ * consumer_shown_deliveries - the unacknowledged deliveries for consumer info; on a follower, those
+ *	that the log has committed.
  * consumer_follow_log - a follower takes the committed positions, and drops its own deliveries.
- * consumer_take_positions - any consumer takes those of `from`. */
+ * consumer_take_positions - copies the positions of `from` to the consumer.
+ */
 struct deliveries *consumer_shown_deliveries(struct js_consumer *);
 void consumer_follow_log(struct js_consumer *);
 void consumer_take_positions(struct js_consumer *, const struct progress *from);
 
-/* consumer_is_ahead - another server has brought it to a sequence that this copy of the stream has yet to get. */
+/* consumer_is_ahead - whether the consumer is clustered and `seq` lies beyond the end of this
+ * server's copy of the stream. */
 bool consumer_is_ahead(const struct js_consumer *, uint64_t seq);
 void consumer_erase_log(struct js_consumer *, bool announce);
 

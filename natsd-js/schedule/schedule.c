@@ -1,5 +1,5 @@
 /*
- * The live schedules of a stream.  In its small state:
+ * The live schedules of a stream.  They are stored under these keys of the stream:
  *
  *	timer/<sequence>	the next time i64, and the subject
  *	timers			present once all stored messages were searched for schedules, which is
@@ -19,30 +19,35 @@
 
 #define KEY_PREFIX STR("timer/")
 #define SEARCHED_KEY STR("timers")
-#define RECHECK_NS (3600 * NS_PER_S) /* for a schedule that moved in its table while all were armed again */
+/* The longest sleep of a schedule's timer, in case follow_clock has missed the schedule because the
+ * hash table changed during its walk. */
+#define RECHECK_NS (3600 * NS_PER_S)
 #define CLOCK_CHECK_NS (5 * NS_PER_S)
 #define GRID_NS (4 * NS_PER_MS)
-#define SCHEDULE_BYTES 300u /* on the heap, with its small state and without its subject */
+#define SCHEDULE_BYTES 300u /* approximate heap use of a schedule, without its subject */
 
 struct schedule {
 	struct js_stream *stream;
 	struct timer timer;
 	uint64_t seq;
-	int64_t at; /* ns since the epoch */
-	int64_t sooner; /* the time that replaces `at`, if that comes from a clock that was ahead; else 0 */
+	int64_t at; /* next firing, in ns since the epoch */
+	int64_t sooner; /* an earlier firing, if `at` came from a clock that was ahead; else 0 */
 	struct str subject;
 };
 
 struct schedules {
 	struct timer clock;
-	int64_t least_offset, most_offset; /* of the wall clock from the monotonic one, when any was armed */
-	size_t rearm_at; /* in the table; 0: they are not being armed again */
+	/*
+	 * The range of (wall - monotonic time) at which timers were set, to detect a clock change.
+	 */
+	int64_t least_offset, most_offset;
+	size_t rearm_at; /* cursor in by_subject while all timers are set anew; else 0 */
 	struct js_stream *stream;
 	struct id_table by_subject;
-	uint64_t seed; /* of the hash: clients cannot make subjects collide */
+	uint64_t seed; /* random hash seed, so that clients cannot make subjects collide */
 	struct timer search, prune;
 	uint64_t search_at, search_end;
-	int64_t fired_until; /* another server has done the repetitions that were due before */
+	int64_t fired_until; /* repetitions due up to this wall time have fired on another server */
 };
 
 static void on_timer(struct timer *);
@@ -109,7 +114,8 @@ schedules_complete_detached(struct stream *stored, struct err *err)
 	return (stream_put(stored, SEARCHED_KEY, STR("1"), err));
 }
 
-/* Times are put on a grid, where the sequence orders those that are equal. */
+/* Sets the timer.  Its time is rounded up to GRID_NS and offset by the sequence, so that schedules
+ * that are due together fire in stream order. */
 static void
 arm(struct schedule *e)
 {
@@ -125,7 +131,8 @@ arm(struct schedule *e)
 	    (at / GRID_NS + 1) * GRID_NS + (int64_t)(e->seq % GRID_NS));
 }
 
-/* Its time may come from a clock that was ahead.  If the stream has seen such a clock, the timer looks at once. */
+/* As arm(), for a time that may come from a clock that was ahead.  If the stream has timestamps in
+ * the future, the timer fires at once to check the time. */
 static void
 arm_unchecked(struct schedule *e)
 {
@@ -177,7 +184,9 @@ count_heap(struct js_stream *s, int64_t bytes)
 	s->js->schedule_bytes += bytes;
 }
 
-/* An account gets no more of the memory for schedules than it leaves to the others. */
+/*
+ * An account may use no more of the schedules' memory budget than remains free for other accounts.
+ */
 bool
 schedule_has_room(const struct js_stream *s, struct str subject)
 {
@@ -265,7 +274,7 @@ schedules_see(struct js_stream *s, const struct store_message *m)
 		store(add(s, m->subject, m->seq, at), true);
 }
 
-/* The store must not be changed from here: the timer finds the message gone. */
+/* Called during a removal, when the store must not be changed, so a timer cancels the schedule. */
 void
 schedules_lose(struct js_stream *s, uint64_t seq, struct str subject)
 {
@@ -300,7 +309,9 @@ schedules_erase(struct js_stream *s, uint64_t seq)
 		cancel(e);
 }
 
-/* Cancels the schedules below the first message: a purge of all names no subjects. */
+/*
+ * Cancels the schedules before the stream's first message, after a removal that named no subjects.
+ */
 static void
 prune(struct timer *t)
 {
@@ -347,7 +358,8 @@ copy_headers(const struct schedule *e, const struct js_headers *h, struct str ow
 	return (must_copy(memory, headers_end(out)));
 }
 
-/* RESULT_OK: e->at is its next time.  RESULT_NONE: it is over.  Anything else: try again. */
+/* Publishes the scheduled message.  RESULT_OK: e->at is the next firing.  RESULT_NONE: the schedule
+ * has ended.  Anything else: try again. */
 static enum result
 fire(struct schedule *e, struct store_message m, struct arena *memory)
 {
@@ -378,7 +390,8 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 		return (WAIT_ROOM);
 	if ((r = publish_own(s, h.schedule_target, m.headers, m.payload)) != RESULT_OK)
 		return (r);
-	if (!repeats) /* a replicated one ends when its message is committed */
+	/* On a replicated stream, the schedule ends when its message is committed. */
+	if (!repeats)
 		return (stream_is_replicated(s) ? WAIT_PEER : RESULT_NONE);
 	e->at = next;
 	store(e, true);
@@ -392,7 +405,8 @@ schedules_follow(struct js_stream *s, int64_t time)
 		s->schedules->fired_until = time;
 }
 
-/* The messages that would tell its next time may have been removed. */
+/* Moves a repeating schedule past the firings of another server, which end at fired_until.  It
+ * computes the time, since the messages that announced it may have been removed. */
 static void
 skip_fired(struct schedule *e, struct store_message *m, struct arena *memory)
 {
@@ -408,8 +422,8 @@ skip_fired(struct schedule *e, struct store_message *m, struct arena *memory)
 	}
 }
 
-/* Its next time by this clock, if waiting for its own would skip a minute and then two repetitions; else 0.
- * After a smaller correction, nothing that has fired is repeated. */
+/* After the clock was set back: the next firing by the present clock, if e->at is more than a
+ * minute plus two repetitions away.  Otherwise 0, so that a small correction repeats no firing. */
 static int64_t
 time_after_correction(const struct schedule *e, const struct store_message *m)
 {
@@ -426,7 +440,8 @@ time_after_correction(const struct schedule *e, const struct store_message *m)
 	return (schedule_next(&h, wall, wall, &at, &repeats) == 0 ? at : 0);
 }
 
-/* The stored time stays until the sooner one has come, since this clock may be the wrong one. */
+/* Handles a clock that was set back.  e->sooner replaces e->at only once it is due, since the
+ * present clock may be the wrong one. */
 static void
 follow_correction(struct schedule *e, const struct store_message *m)
 {
