@@ -12,7 +12,8 @@
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
 
-#define ROOM_PATIENCE_NS (4 * NS_PER_S) /* clients give up after 5 s */
+/* The longest that a publish waits for space on a full disk; clients time out after 5 s. */
+#define ROOM_PATIENCE_NS (4 * NS_PER_S)
 
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
 static struct lane *
@@ -21,7 +22,9 @@ lane_for(const struct request *rq)
 	struct lane *files = rq->js->lanes[STORAGE_FILE], *memory = rq->js->lanes[STORAGE_MEMORY];
 	const struct js_stream *s = rq->stream;
 
-	/* What a replicated log makes durable does not wait for the store either. */
+	/*
+	 * Cluster requests, urgent ones and those backed by a Raft log do not wait for the store.
+	 */
 	if (rq->gate != NULL || (rq->kind & (REQUEST_CLUSTER | REQUEST_URGENT)) ||
 	    (s != NULL && stream_is_replicated(s) && (rq->kind & REQUEST_READS)))
 		return (memory);
@@ -69,7 +72,8 @@ request_route(struct request *rq)
 		e->owner.ops->route(rq);
 }
 
-/* Another subscription may still answer, as the API does the deletion of a stream that captures "$JS.>". */
+/* Replies "no responders" when the subscription is gone, unless another one may still answer.  For
+ * example, the API answers the request that deletes a stream which captures "$JS.>". */
 static void
 answer_without_endpoint(const struct request *rq)
 {
@@ -106,7 +110,8 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 	request_drop_lookup(rq);
 }
 
-/* A message is left to its stream, whose error for a full disk is another. */
+/* Whether a full disk forbids the request.  Publishes pass, since their stream reports a full disk
+ * with a different error. */
 static bool
 lacks_space(const struct request *rq)
 {
@@ -122,7 +127,8 @@ repair_fails(const struct js_stream *s)
 	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS);
 }
 
-/* Why its lane takes no such request; NULL.  Parked, it would hold up the removal that makes room. */
+/* Why the request must be refused; NULL: it need not be.  If it waited instead, it would hold up a
+ * later removal that frees space. */
 static const char *
 refusal_of(const struct request *rq)
 {
@@ -140,7 +146,8 @@ is_busy_for(const struct request *rq)
 	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
 }
 
-/* Each removal may make room for only a few of the publishes that wait.  The store refuses the others. */
+/* Tries to free disk space for a publish.  Each removal may make room for only a few waiting
+ * publishes, so one that has waited too long goes on, and the store refuses it. */
 static enum result
 make_room(const struct request *rq)
 {
@@ -269,7 +276,7 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 
 	if (verdict_kind(from->verdict) == VERDICT_STORED) {
 		rq.progress = verdict_number(from->verdict);
-	} else if (from->verdict != 0) { /* an earlier process has finished it */
+	} else if (from->verdict != 0) { /* finished before a restart */
 		hub_done(from->link, from->at, from->end);
 		return;
 	}

@@ -83,8 +83,11 @@ exceeds_configured(const struct request *rq, const struct request_queue *q)
 	    exceeds(q->bytes + request_size(rq), o->js_max_buffered_size)));
 }
 
-/* Requests that are still in a ring slow their senders down, so only the spill needs a limit.  An
- * account gets no more of it than it leaves to the others. */
+/*
+ * Waiting requests move from the rings to the spill (common/hub/spill.h).  A full ring slows its
+ * senders down, so only the spill needs a limit.  An account may use no more of the spill than
+ * remains free for other accounts.
+ */
 static bool
 exceeds_spill(const struct request *rq, const struct request_queue *q)
 {
@@ -137,7 +140,9 @@ request_park(struct request *rq)
 
 /* ---- resuming ---- */
 
-/* The first one runs, or moves to the queue where it now belongs.  false: it stays. */
+/*
+ * Runs the queue's first request, or moves it to the queue where it now belongs.  false: it stays.
+ */
 static bool
 retry_first(struct request_queue *q)
 {
@@ -149,7 +154,8 @@ retry_first(struct request_queue *q)
 	steps_take(RETRY_STEPS);
 	request_route(rq);
 	batches_wait = rq->stream != NULL && rq->stream->batches[0].count + rq->stream->batches[1].count > 0;
-	/* All that follows it in the account's queue is later, so it need not follow that queue. */
+	/* The request was first in its queue, so it may go straight to its stream's queue without
+	 * overtaking an earlier request in the account's. */
 	own = rq->stream != NULL && !rq->slow ? &rq->stream->requests.parked : queue_of(rq);
 	if (own != q)
 		request_drop_lookup(rq);
@@ -158,7 +164,8 @@ retry_first(struct request_queue *q)
 		done = request_run(rq);
 		hub_work(rq->js->hub, &rq->place, false);
 	}
-	/* Purges and publishes wait for slow reads, and the timeout of a batch waits for the queue. */
+	/* Wake the work that may wait for this request: purges and publishes wait for slow reads,
+	 * and a batch does not time out while requests are queued. */
 	if ((done && rq->slow) || (batches_wait && (done || own != q || rq->slow)))
 		js_signal(rq->js, WAIT_STREAM);
 	if (done) {

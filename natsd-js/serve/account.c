@@ -16,7 +16,8 @@ js_account_want(struct jetstream *js, struct str name)
 {
 	const struct js_account *a = name_list_find(&js->accounts, name);
 
-	/* A single server's front may have refused the limits, not knowing of the streams. */
+	/* A standalone server also asks for a known account without JetStream: its front may have
+	 * refused the JWT's limits, unaware that the account has stored streams. */
 	if ((a != NULL && a->configured && (a->limits.enabled || !js->standalone)) ||
 	    !nkey_is(name, NKEY_ACCOUNT) || hub_front(js->hub, 0) == NULL)
 		return (false);

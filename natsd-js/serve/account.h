@@ -12,48 +12,59 @@
 #include "natsd-js/serve/endpoint.h"
 #include "natsd-js/serve/names.h"
 
-#define JS_TIERS (1u + ACCESS_TIERS) /* 0: the account has none; else the number of replicas */
+/* Limits are indexed by tier: the number of replicas, or 0 for an account without tiered limits. */
+#define JS_TIERS (1u + ACCESS_TIERS)
 
 struct js_account {
 	struct jetstream *js;
-	struct str name;       /* terminated */
-	char hash[NAME_SHORT]; /* of the name, as subjects have it */
-	uint32_t id;	       /* in the account table */
+	struct str name;       /* NUL-terminated */
+	char hash[NAME_SHORT]; /* short hash of the name, for use in subjects */
+	uint32_t id;	       /* number in the shared account table */
 	struct access_jetstream limits;
-	bool configured; /* the options or a JWT describe it */
+	bool configured; /* the options or a JWT define the account */
 	bool loaded;	 /* its streams are in service */
-	struct loading *loading; /* NULL unless they are being put into service, in slices */
-	uint64_t blame;		 /* the key from which those of its streams derive */
+	struct loading *loading; /* NULL unless its streams are being loaded or unloaded */
+	uint64_t blame;		 /* seed of its streams' keys in the crash record (core/blame.h) */
 	struct endpoint *api;
 
 	struct name_list streams;
-	struct filter_tree subjects; /* of its streams */
-	struct filter_tree direct_mirrors; /* with mirror_direct, by their origin's name */
+	struct filter_tree subjects; /* maps subjects to the streams that capture them */
+	struct filter_tree direct_mirrors; /* mirrors with mirror_direct, by their origin's name */
 	LIST_HEAD(, transfer) transfers; /* backups and restores */
 	uint64_t consumers;
 	uint64_t used_bytes[STORAGES], reserved_bytes[STORAGES];
-	uint64_t used_by_replicas[1 + JS_REPLICAS_MAX][STORAGES]; /* the part of its streams */
+	/* used_bytes, split by the streams' number of replicas. */
+	uint64_t used_by_replicas[1 + JS_REPLICAS_MAX][STORAGES];
 	uint64_t api_total, api_errors;
-	uint64_t staged_bytes[STORAGES]; /* of open atomic batches */
-	_Atomic int64_t schedule_bytes;	 /* of live schedules, on the heap */
-	_Atomic uint32_t batches[2]; /* open ones, by enum batch_kind */
-	size_t repeat_bytes;	     /* of the replies that repeats.h keeps */
+	uint64_t staged_bytes[STORAGES]; /* bytes held by uncommitted atomic batches */
+	_Atomic int64_t schedule_bytes;	 /* heap used by its message schedules */
+	_Atomic uint32_t batches[2]; /* number of open batches, by enum batch_kind */
+	size_t repeat_bytes;	     /* bytes of replies kept for repeated requests (repeats.h) */
 
-	/* Commits of the file lane: the last to change one of its streams, and which of them exist. */
+	/* Numbers of the file lane's last commits that changed one of the account's streams
+	 * (commit), and that created, updated or deleted one (catalogue_commit). */
 	_Atomic uint64_t commit;
 	uint64_t catalogue_commit;
-	struct { /* dispatch/commit_share.h */
+	/*
+	 * How much the account publishes into one commit, for fairness (dispatch/commit_share.h).
+	 */
+	struct {
 		uint64_t commit, bytes;
 		int64_t began, heavy_until;
 	} share;
 
-	struct request_queues requests;	      /* those that name no existing stream */
-	uint64_t parked_bytes, parked_api[2]; /* in those queues and in its streams' */
+	struct request_queues requests;	      /* waiting requests that name no existing stream */
+	/* All waiting requests of the account and its streams: their bytes, and the numbers of
+	 * ordinary [0] and info [1] API requests. */
+	uint64_t parked_bytes, parked_api[2];
 
-	/* In a cluster. */
-	struct id_table usage;			 /* by server (cluster/usage.c) */
-	int64_t tier_offset[JS_TIERS][STORAGES]; /* from used_bytes to a tier's bytes on all servers */
-	bool isolated; /* its leaf node link is down, so this server should lead nothing of it */
+	/* The remaining members are used only in a cluster. */
+	struct id_table usage; /* the account's storage use, by server (cluster/usage.c) */
+	/* Added to used_bytes, this gives the tier's bytes on all servers. */
+	int64_t tier_offset[JS_TIERS][STORAGES];
+	/* The account's leaf node link is down, so this server should lead none of its streams or
+	 * consumers. */
+	bool isolated;
 };
 
 struct account_figures {
@@ -75,13 +86,16 @@ js_account_limits(const struct js_account *a, int64_t replicas)
 	return (&a->limits.tiers[a->limits.tiered ? js_account_tier(a, replicas) - 1 : 0]);
 }
 
-/* js_account_has_jwt - a JWT gives its limits, or gave them until it was deleted.  The options of natsd-js name no operator. */
+/* js_account_has_jwt - whether the account's limits come from a JWT, even a deleted one.  natsd-js
+ * cannot tell that from its options, which name no operator. */
 bool js_account_has_jwt(const struct js_account *);
 
-/* js_account_want - asks the front for that account's JWT.  false: it has none to ask for. */
+/* js_account_want - asks the front to fetch the account's JWT.  false: no request was needed or
+ * possible. */
 bool js_account_want(struct jetstream *, struct str name);
 
-/* js_account_is_unsettled - one of its file streams was created or deleted, and a crash could still undo that. */
+/* js_account_is_unsettled - whether one of its file streams was created, updated or deleted, and a
+ * crash could still undo that. */
 static inline bool
 js_account_is_unsettled(const struct js_account *a)
 {
@@ -90,7 +104,8 @@ js_account_is_unsettled(const struct js_account *a)
 	return (files != NULL && a->catalogue_commit > files->sent);
 }
 
-/* js_account_lane - in which a stream of that configuration belongs.  Its storage exists. */
+/* js_account_lane - the lane for a stream of this configuration, whose storage type must be
+ * available. */
 static inline struct lane *
 js_account_lane(const struct js_account *a, const struct stream_config *c)
 {

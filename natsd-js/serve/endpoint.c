@@ -6,7 +6,9 @@
 #include "common/subject/subject.h"
 #include "natsd-js/serve/account.h"
 
-#define WITHDRAWAL_NS (250 * NS_PER_MS) /* a frozen server confirms none, and clients try a refused publish for twice as long */
+/* The longest wait for other servers to confirm endpoints_withdraw.  A hung server never confirms,
+ * and clients retry a refused publish for only twice this time. */
+#define WITHDRAWAL_NS (250 * NS_PER_MS)
 #define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
 
@@ -17,7 +19,8 @@ is_sendable(struct str subject)
 	return (subject.n <= SUBJECT_MAX && subject_valid(subject) && subject_valid_sub(subject));
 }
 
-/* In a cluster, subscriptions follow the leadership, also while the disk takes no commit. */
+/* The lane that sends SUB and UNSUB.  In a cluster it is the memory lane, so that subscriptions
+ * follow a change of leader even while the disk hangs. */
 static struct lane *
 lane_of(const struct endpoint_owner *o)
 {
@@ -26,15 +29,19 @@ lane_of(const struct endpoint_owner *o)
 	return (o->lane != NULL && js->standalone ? o->lane : js->lanes[STORAGE_MEMORY]);
 }
 
-/* Logins wait for an account that is being loaded, and must not wait for a commit too.  After the last stream is
- * loaded, the front removes the subscriptions that were not repeated. */
+/*
+ * Whether a SUB must be sent at once, without a commit.  Logins wait while an account is loading;
+ * and once all streams are loaded after a restart, the front drops the subscriptions that were not
+ * sent again.
+ */
 static bool
 is_awaited(const struct endpoint_owner *o)
 {
 	return (o->account->loading != NULL || o->is_loading);
 }
 
-/* An account that was unloaded a moment ago may still have an UNSUB in the outbox, so a SUB follows that too. */
+/* A SUB that is sent at once could overtake an UNSUB in the outbox, from an account that was just
+ * unloaded.  In that case the SUB is also queued behind it. */
 static void
 subscribe(const struct endpoint_owner *o, const struct frame_sub *sub)
 {
@@ -55,7 +62,9 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	struct jetstream *js = owner->account->js;
 	struct frame_sub sub = { .account = owner->account->id, .subject = subject,
 		.queue = owner->queue };
-	/* The epoch is secret, and the same for all processes that serve one front. */
+	/*
+	 * Seeding with the epoch makes the sid unguessable, yet the same after natsd-js restarts.
+	 */
 	uint64_t seed = js_memory_lane(js)->epoch ^ owner->id ^ (uint64_t)sub.account << 40;
 	struct endpoint *e;
 	char *text;
@@ -99,7 +108,7 @@ endpoints_close(struct endpoint **list)
 	}
 }
 
-/* A number is a time on the monotonic clock, so the numbers also rise from one process to the next. */
+/* A withdrawal's number is a monotonic time, so the numbers keep rising across restarts. */
 uint64_t
 endpoints_withdraw(const struct endpoint *list)
 {
@@ -129,7 +138,8 @@ endpoints_renew(const struct endpoint *list)
 		    &(struct frame_sub){ .account = e->owner.account->id, .sid = e->sid, .subject = e->subject, .queue = e->owner.queue });
 }
 
-/* A watch shows nothing to clients, so it does not wait for a commit. */
+/* Asks the front to report interest in the subject.  Clients see nothing of that, so it does not
+ * wait for a commit. */
 static void
 watch_send(struct jetstream *js, struct watch *w)
 {
@@ -198,8 +208,11 @@ watch_report(struct jetstream *js, const struct frame_heard *f)
 	w->changed(w, f->heard != 0);
 }
 
-/* An endpoint that takes a subject over tells the front nothing, so it has to be ahead of the cursor.  A new
- * watch is sent at once, so it has to be behind. */
+/*
+ * Starts the walks that send all subscriptions and watches to a new front.  Endpoints opened
+ * meanwhile join the tail of their list and are visited, since one that replaces another sends no
+ * SUB itself.  New watches are sent at once, so they join the head and are not visited.
+ */
 void
 endpoints_begin_announcing(struct jetstream *js)
 {

@@ -10,7 +10,7 @@
 #define JETSTREAM_SID (UINT64_C(1) << 63) /* every subscription id of JetStream has this bit */
 
 struct endpoint_ops {
-	unsigned kind; /* of its requests */
+	unsigned kind; /* enum request_kind bits of the endpoint's requests */
 	/* route - sets the request's stream and kind where the subscription does not decide them.
 	 * Changes nothing else: a parked request is routed again.  May be NULL. */
 	void (*route)(struct request *);
@@ -20,23 +20,23 @@ struct endpoint_ops {
 	void (*refuse)(struct request *, const struct api_failure *);
 	/* dry_run - calls hub_traced() with what take() would do.  NULL: it is not traced. */
 	void (*dry_run)(struct request *, const struct hub_request *);
-	bool takes_deliveries; /* see FRAME_SID_DELIVERIES */
+	bool takes_deliveries; /* it receives a consumer's deliveries, for a mirror or source */
 };
 
 struct endpoint_owner {
 	struct js_account *account;
-	struct js_stream *stream; /* whose order its requests keep; may be NULL */
-	struct lane *lane;	  /* of that stream */
+	struct js_stream *stream; /* the stream in whose queue the requests wait; may be NULL */
+	struct lane *lane;	  /* the lane of `stream` */
 	uint64_t id;		  /* unique in the account, and the same after a restart */
 	const struct endpoint_ops *ops;
 	void *arg;
-	struct js_consumer *consumer; /* of that stream, whose requests they are; may be NULL */
-	struct str queue;	      /* a constant; empty: none */
-	bool is_loading;	      /* its stream is */
+	struct js_consumer *consumer; /* the consumer that the requests are for; may be NULL */
+	struct str queue;	      /* queue group, in static memory; empty: none */
+	bool is_loading;	      /* `stream` is still being loaded */
 };
 
 struct endpoint {
-	struct endpoint *next; /* of the same owner */
+	struct endpoint *next; /* next endpoint in its owner's list */
 	struct endpoint_owner owner;
 	uint64_t sid;
 	struct str subject;
@@ -53,37 +53,45 @@ void endpoint_open(struct endpoint **list, const struct endpoint_owner *, struct
 void endpoints_close(struct endpoint **list);
 
 /*
- * endpoints_withdraw - clients no longer find these subscriptions, but the messages on their way still arrive.
- *	Returns the number of the withdrawal.  0: nothing was withdrawn, as with the front of an earlier release.
- * withdrawal_is_pending - a route may still bring such messages, and is waited for.
+ * endpoints_withdraw - unsubscribes, but still serves the messages that are on their way.  Returns
+ *	the withdrawal's number; 0: nothing was withdrawn, as with the front of an earlier release.
+ * withdrawal_is_pending - whether such messages may still arrive over a route.
  * endpoints_renew - undoes a withdrawal.
  */
 uint64_t endpoints_withdraw(const struct endpoint *list);
 bool withdrawal_is_pending(const struct jetstream *, uint64_t number);
 void endpoints_renew(const struct endpoint *list);
 
-struct watch { /* a member of its owner, who sets `changed` */
+/*
+ * Has the front report whether a subject has subscribers.  Its user embeds it and sets `changed`.
+ */
+struct watch {
 	void (*changed)(struct watch *, bool interest);
 	uint64_t id;	 /* 0: not begun */
-	uint64_t change; /* number of the newest report */
+	uint64_t change; /* number of the front's newest report; 0: none yet */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
-	bool doubts;		   /* a matching watch that does not presume interest */
+	bool doubts; /* with `matching`: the first report comes even if there is interest */
 	bool is_lost;		   /* the front could not be asked */
 	struct str subject, queue; /* borrowed until watch_end */
 	LIST_ENTRY(watch) link;
 };
 
-/* watch_begin - `changed` is called soon, and whenever interest appears or goes.  A matching
- *	watch presumes interest, and is not told of it at first.
- * watch_end - fine when it has not begun.
- * watch_awaits_report - the first report on a watch that is not matching is still to come, with WAIT_PEER. */
+/*
+ * watch_begin - `changed` is called soon, and whenever interest appears or goes.  A watch with
+ *	`matching` and without `doubts` assumes interest, so its first call is for the lack of it.
+ * watch_end - harmless if the watch has not begun.
+ * watch_awaits_report - whether the first report is still to come, for a watch without `matching`.
+ *	Its arrival signals WAIT_PEER.
+ */
 void watch_begin(struct js_account *, struct watch *, struct str subject, struct str queue);
 void watch_end(struct jetstream *, struct watch *);
 bool watch_awaits_report(const struct watch *);
 void watch_report(struct jetstream *, const struct frame_heard *);
 
-/* endpoints_announce - a slice of the subscriptions and watches, to a new front. */
+/*
+ * endpoints_announce - sends all subscriptions and watches to a new front, one slice for each call.
+ */
 void endpoints_begin_announcing(struct jetstream *);
 enum result endpoints_announce(struct jetstream *);
 

@@ -9,14 +9,18 @@
 #define AWAITED_NS (600 * NS_PER_S)
 #define SERVED_NS (60 * NS_PER_S)
 #define SERVED_BYTES_MAX ((size_t)8 << 20)
-#define BYTES_MAX ((size_t)128 << 20) /* of all; an account gets no more than it leaves to the others */
+/* Memory for all kept replies.  An account may use no more than remains free for other accounts. */
+#define BYTES_MAX ((size_t)128 << 20)
 
-struct kept { /* the texts follow */
+/* A remembered request or reply.  The bytes of `headers` and `payload` follow the struct. */
+struct kept {
 	STAILQ_ENTRY(kept) link;
 	uint64_t key;
-	uint64_t request; /* awaited: the key that its reply will get; served: that of the last attempt with this id */
+	/* In the `awaited` list: the key under which the reply will be kept.  In `served`: the key
+	 * of the last attempt with this Nats-Request-Id. */
+	uint64_t request;
 	uint32_t account;
-	struct js_account *counted; /* NULL: an earlier process kept it */
+	struct js_account *counted; /* account charged for the memory; NULL after a restart */
 	int64_t until;
 	struct lane *lane;
 	struct str headers, payload;
@@ -32,7 +36,8 @@ struct repeats {
 	struct kept_list replies, awaited, served;
 };
 
-struct memo_head { /* the texts follow */
+/* A struct kept, as it is saved to survive a restart; headers and payload follow. */
+struct memo_head {
 	int64_t until;
 	uint64_t key, request;
 	uint32_t account, header_bytes;
@@ -164,7 +169,7 @@ key_of(const struct request *rq, struct str text)
 	return (hash_on(hash_on(seed, rq->msg.subject), text));
 }
 
-/* 0: it has no id. */
+/* Hashes the request's Nats-Request-Id, subject and body.  0: it has no such header. */
 static uint64_t
 request_key(const struct request *rq)
 {
@@ -181,7 +186,7 @@ repeats_answer(struct request *rq)
 
 	if (k == NULL || k->until <= rq->js->now || k->account != rq->account->id)
 		return (false);
-	rq->lane = k->lane; /* it must not overtake the commit of the first reply */
+	rq->lane = k->lane; /* the repeated reply must not overtake the first one's commit */
 	if (request_needs_room(rq, 0))
 		request_reply(rq, k->headers, k->payload);
 	return (true);
@@ -203,7 +208,8 @@ add_served(struct jetstream *js, uint64_t key, uint64_t attempt)
 	list_add(served, &(struct kept){ .key = key, .request = attempt, .until = js->now + SERVED_NS });
 }
 
-/* Every server gets each request, so it can link an id to the attempt that another server then logs. */
+/* Whether an earlier attempt with the same Nats-Request-Id was served within KEPT_NS, possibly by
+ * another server.  Every server receives each request, so it knows which attempt had which id. */
 static bool
 repeats_served_attempt(const struct request *rq)
 {
@@ -247,7 +253,8 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 		    .payload = payload });
 }
 
-/* The import into the system account gives each request a reply subject of its own.  Any other may be used again. */
+/* Only reply subjects that the import into the system account has made ("_R_.") identify a request.
+ * A client may use any other one again. */
 void
 repeats_record_served(struct jetstream *js, struct str subject, struct str reply)
 {

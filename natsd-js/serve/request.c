@@ -62,7 +62,7 @@ request_no_responders(const struct request *rq)
 	request_reply(rq, buf_str(text), STR_NONE);
 }
 
-/* ---- room ---- */
+/* ---- sizes, and room in the commit ---- */
 
 static bool
 is_blank(char c)
@@ -111,7 +111,8 @@ bool
 request_claims(struct request *rq, struct lane *lane)
 {
 	rq->lane = lane;
-	/* Or a crash could leave two streams with the same name or subjects. */
+	/* A memory stream waits until changes to the set of file streams are durable.  Otherwise a
+	 * crash could leave two streams with the same name or subjects. */
 	return (!request_defer(rq, lane->index == STORAGE_MEMORY && js_account_is_unsettled(rq->account) ? WAIT_ROOM :
 	    lane_room(lane, 2 * request_size(rq))));
 }

@@ -14,20 +14,29 @@
 #include "natsd-js/api/api_error.h"
 #include "natsd-js/core/lane.h"
 
-enum request_kind {	  /* bits */
+enum request_kind {	  /* flags, which may be combined */
 	REQUEST_READS = 1,	  /* changes nothing */
 	REQUEST_ACCOUNT = 2, /* shows all streams of the account */
-	REQUEST_API = 4,	  /* when parked, counts against request_queue_limit ... */
-	REQUEST_INFO = 8,	  /* ... or, with this, against info_queue_limit */
-	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
-	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (dispatch/parallel.h) */
-	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
-	REQUEST_FREES = 128,  /* a purge or deletion of a stream: USE_REMOVAL, and it overtakes blocked tasks */
-	REQUEST_URGENT = 0x10000, /* it overtakes parked requests, and its reply waits for no disk */
-	REQUEST_MOVES = 0x20000,  /* beside REQUEST_READS: it changes no store, but a leader or the members */
+	REQUEST_API = 4,	  /* while it waits, it counts against request_queue_limit */
+	REQUEST_INFO = 8,	  /* with REQUEST_API: counts against info_queue_limit instead */
+	REQUEST_INGEST = 16, /* a publish; while it waits, it counts against max_buffered_* */
+	/* Touches only its stream, so it may run on that stream's thread (dispatch/parallel.h). */
+	REQUEST_LOCAL = 32,
+	REQUEST_CLUSTER = 64, /* from another server: it overtakes waiting requests */
+	/* A purge or deletion of a stream.  On a full disk it counts as USE_REMOVAL, and it
+	 * overtakes removals that a disk fault has blocked. */
+	REQUEST_FREES = 128,
+	/* It overtakes waiting requests, and its reply waits for no disk. */
+	REQUEST_URGENT = 0x10000,
+	/* With REQUEST_READS: it changes a Raft group's leader or members, though no store. */
+	REQUEST_MOVES = 0x20000,
 	REQUEST_LISTS = 0x40000,  /* it lists streams or consumers, and has to show each change that was answered */
-	REQUEST_REMOVES = 0x80000, /* any other USE_REMOVAL (common/disk/space_level.h) */
-	REQUEST_VOLATILE = 0x100000, /* it concerns a volatile consumer, unless its take() calls lane_cancel_bypass */
+	/* A removal other than REQUEST_FREES; on a full disk it counts as USE_REMOVAL
+	 * (common/disk/space_level.h). */
+	REQUEST_REMOVES = 0x80000,
+	/* It concerns a consumer that does not outlive the server, so its reply need not wait for a
+	 * sync, unless take() calls lane_cancel_bypass. */
+	REQUEST_VOLATILE = 0x100000,
 };
 
 /* Output that waits for a replicated log, and is dropped if this server stops leading it. */
@@ -35,7 +44,8 @@ struct gate {
 	void (*publish)(struct gate *, struct frame_pub *);
 };
 
-/* gate_publish - through the gate or, if that is NULL, with the lane's commit. */
+/* gate_publish - sends once the gate's Raft log has committed or, if `gate` is NULL, once the lane
+ * has. */
 static inline void
 gate_publish(struct gate *gate, struct lane *lane, struct frame_pub *pub)
 {
@@ -48,72 +58,81 @@ gate_publish(struct gate *gate, struct lane *lane, struct frame_pub *pub)
 struct request {
 	struct jetstream *js;
 	struct hub_place place;
-	struct frame_msg msg; /* borrowed */
-	int64_t waits_since;  /* for a leader or an account, which may never come; 0: it does not */
-	int64_t parked_at;    /* for the first time; 0: never */
-	uint64_t awaited;     /* the proposal that a list or a get waits for; 0: none yet */
-	bool poisoned;	      /* it has ended natsd-js before */
-	bool untimed;	      /* its natsd-front notes no arrivals, so msg.tail.arrived may be too late */
-	bool slow;	      /* it has yielded */
-	bool searches;	      /* it has yielded, and is a get of messages */
-	uint64_t progress;    /* see request_save_progress */
-	struct lookup *lookup; /* of a slow read */
+	struct frame_msg msg; /* its strings are borrowed */
+	int64_t waits_since;  /* when it began to wait for a leader or an account; 0: it does not */
+	int64_t parked_at;    /* when it was first queued to wait; 0: never */
+	uint64_t awaited; /* number of the Raft proposal that a list or get waits for; 0: none */
+	bool poisoned;	      /* it has crashed natsd-js before, so it is refused */
+	bool untimed;	      /* the front gave no arrival time; msg.tail.arrived may be too late */
+	bool slow;	      /* it needs several slices, so later requests may overtake it */
+	bool searches;	      /* it is `slow`, and is a get of messages */
+	uint64_t progress;    /* how much of the reply is sent; see request_save_progress */
+	struct lookup *lookup; /* state of a read that takes several slices; may be NULL */
 
-	/* Set anew for each attempt. */
+	/* The following members are set anew for each attempt to run the request. */
 	struct js_account *account;
-	struct js_stream *stream; /* NULL: it names none that exists */
-	const struct endpoint *endpoint; /* NULL: it is closed or, with a stream, not loaded yet */
+	struct js_stream *stream; /* NULL: the request names no existing stream */
+	/*
+	 * NULL: the subscription is closed or, if `stream` is set, its consumer is not loaded yet.
+	 */
+	const struct endpoint *endpoint;
 	unsigned kind;
-	const void *route; /* from its endpoint's route() to its take() */
+	const void *route; /* private data that the endpoint's route() passes to its take() */
 	struct lane *lane;
-	const char *refusal; /* why the lane does not take it; NULL */
-	struct gate *gate;   /* of its replies; may be NULL */
-	bool crowds; /* a publish of a busy account beside a quiet one (dispatch/commit_share.h) */
-	enum result result; /* RESULT_OK, or unfinished: the request is *deferred* */
-	bool adopted; /* its take() has left the reply and lane_finish() to somebody else */
+	const char *refusal; /* why the request has to be refused; NULL: it need not be */
+	struct gate *gate;   /* holds its replies until a Raft log commits; may be NULL */
+	/*
+	 * A publish of a busy account that could delay a quiet account's (dispatch/commit_share.h).
+	 */
+	bool crowds;
+	enum result result; /* RESULT_OK, or what the request waits for before it runs again */
+	bool adopted; /* take() has handed it on; other code replies and calls lane_finish() */
 };
 
 struct request_queue { /* zeroed: empty */
 	STAILQ_HEAD(, parked) list;
 	TAILQ_ENTRY(request_queue) link;
 	uint64_t count, bytes;
-	uint64_t taken; /* from it, ever */
+	uint64_t taken; /* total number of requests that have left the queue */
 };
 
-struct request_queues { /* of a stream or an account */
+struct request_queues { /* the waiting requests of a stream or an account */
 	struct request_queue parked, slow;
 };
 
-struct hold { /* of a stream; see stream/hold.h */
+/* Lets one request keep its stream unchanged over several slices (stream/hold.h). */
+struct hold {
 	bool active;
-	int64_t series_at; /* when the first one since the last pause began */
+	int64_t series_at; /* when the current run of back-to-back holds began */
 	int64_t last_slice_at;
 	unsigned last_turn;
 };
 
-/* What a slow read has worked out so far. */
+/* The state of a read that takes several slices. */
 struct lookup {
 	struct hold *hold; /* NULL: the stream may change between its slices */
 	struct stream_filter *filter;
 	unsigned stage;
 	uint64_t seq, left, last;
 	int64_t sent, bytes;
-	uint64_t *seqs; /* allocated */
+	uint64_t *seqs; /* on the heap; freed with the lookup */
 	size_t count, at;
 	struct buf text, page, key;
-	struct json_out json; /* into the page */
+	struct json_out json; /* writes into `page` */
 	struct name_walk walk;
 };
 
-/* request_predates - it reached this server before that time, at which its leadership began.  The leader before may
- * have served it, so it must have no effect. */
+/* request_predates - whether the request arrived before this server became leader.  The previous
+ * leader may have served it, so it must have no effect. */
 bool request_predates(const struct request *, int64_t leads_since);
 
-/* request_may_predate - likewise, if its route has not yet answered the PING that follows each takeover of a group. */
+/* request_may_predate - whether the request may be older than this server's leadership: it came
+ * over a route that had not yet answered the PING which follows each takeover. */
 bool request_may_predate(const struct request *, int64_t took_over_at);
 void request_count_stale(const struct request *);
 
-/* request_reply - nothing happens without a reply subject.  request_status - "NATS/1.0 <status>". */
+/* request_reply - replies, if the request has a reply subject.
+ * request_status - replies with only the header "NATS/1.0 <status>". */
 void request_reply(const struct request *, struct str headers, struct str payload);
 void request_status(const struct request *, const char *status);
 void request_no_responders(const struct request *);
@@ -124,7 +143,8 @@ request_is_deferred(const struct request *rq)
 	return (rq->result != RESULT_OK);
 }
 
-/* request_defer - true: the result is unfinished.  take() then returns, and is called again as the result says. */
+/* request_defer - returns true if `r` is RESULT_AGAIN or a WAIT_* result.  The handler must then
+ * return, and is called again when the wait is over. */
 static inline bool
 request_defer(struct request *rq, enum result r)
 {
@@ -133,10 +153,13 @@ request_defer(struct request *rq, enum result r)
 }
 
 /*
- * For a take() that has changed nothing yet.  After false it returns, and is called again later.
- * request_needs_room - it will store that many bytes, more than it brings.
- * request_claims - it is about to claim a stream name or subjects in that lane, its own from now on.
- * request_claims_space - the same for a new stream, which a full store would refuse.
+ * For a handler that has changed nothing yet.  After false it must return, and is called again
+ * later.
+ * request_needs_room - whether the commit has room for `bytes`.
+ * request_claims - whether the request may claim a stream name or subjects in that lane, which
+ *	becomes the request's lane.
+ * request_claims_space - the same for a new stream; it also waits while a full disk is being
+ *	cleared.
  */
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
@@ -151,13 +174,14 @@ bool request_claims_space(struct request *, struct lane *);
 bool request_yield(struct request *, enum result);
 void request_yield_search(struct request *, enum result);
 void request_save_progress(struct request *, uint64_t progress);
-struct lookup *request_keep_lookup(struct request *); /* made if need be, without a filter */
-void request_drop_filter(struct request *);	      /* of its lookup, before another search */
+struct lookup *request_keep_lookup(struct request *); /* creates rq->lookup if there is none */
+void request_drop_filter(struct request *); /* frees the lookup's filter, before another search */
 void request_drop_lookup(struct request *);
 
 struct str request_trimmed(struct str); /* a body without white space at its ends */
 
-/* request_size - of its texts.  request_copy - places them at `text`. */
+/* request_size - the total bytes of the message's strings.
+ * request_copy - copies the request, and its strings to `text`, which needs that size. */
 size_t request_size(const struct request *);
 void request_copy(struct request *to, const struct request *, char *text);
 
