@@ -17,28 +17,33 @@
 #include "common/json/json_in.h"
 #include "natsd-js/stream/js_stream.h"
 
-/* sources_configure - starts and stops them by this configuration, which they borrow from now on;
- * NULL: the stream is deleted, or unloaded if it still has its store. */
+/* sources_configure - starts and stops the stream's sources to match the configuration, which they
+ * borrow from now on.  NULL stops all, when the stream is deleted or unloaded. */
 void sources_configure(struct js_stream *, const struct stream_config *);
 
-/* In a cluster only the leader copies.  sources_see - a copy with this Nats-Stream-Source was
- * committed. */
+/*
+ * In a cluster only the leader copies.
+ * sources_follow_standby - restarts the sources after the stream has gained or lost the lead.
+ * sources_see - a copied message with this Nats-Stream-Source header was committed.
+ */
 void sources_follow_standby(struct js_stream *);
 void sources_see(struct js_stream *, struct str header);
 
-/* Their positions in a snapshot (position.h), which outlast the copies.  sources_summarize - returns how many. */
+/* Write and read the sources' positions for a snapshot (position.h), since the copied messages that
+ * show them may be removed.  sources_summarize returns the number of positions. */
 uint64_t sources_summarize(const struct js_stream *, struct buf *positions);
 void sources_take_summary(struct js_stream *, struct str positions);
 
-/* The same as the member "sources" of a stream's annex. */
+/* Write and read the sources' positions as the member "sources" of a stream's annex, the JSON
+ * object with its state other than messages. */
 void sources_write_positions(struct json_out *, const struct js_stream *);
 void sources_read_positions(struct js_stream *, struct json_value annex);
 
 /*
- * For a stream that is not loaded.
- * source_name - that of struct source; it borrows from the buffer.
- * source_read_position - from a Nats-Stream-Source header; changes nothing if it is another source's.
- * source_store_detached - results as of stream_put.
+ * For a stream that is not in service, as during a restore.
+ * source_name - builds in the buffer the `name` that its struct source would have.
+ * source_read_position - parses a Nats-Stream-Source header, unless it is another source's.
+ * source_store_detached - stores a source's position.  Returns stream_put's result.
  */
 struct str source_name(const struct stream_source *, struct buf *);
 void source_read_position(const struct stream_source *, struct str name, struct str header,
@@ -47,8 +52,9 @@ enum result source_store_detached(struct stream *, struct str name, uint64_t seq
     const char *identity, struct err *);
 
 /*
- * A new mirror answers no gets for its origin until it has once caught up with it.  With replicas, a note says so.
- * sources_have_mirrored - that has happened; false without a mirror.
+ * A new mirror answers no direct gets for its origin until it has caught up once.  Replicas learn
+ * of that from an entry in the stream's log.
+ * sources_have_mirrored - whether the stream is a mirror that has caught up once.
  */
 bool sources_have_mirrored(const struct js_stream *);
 void sources_set_mirrored(struct js_stream *);
@@ -59,8 +65,8 @@ void sources_write(struct json_out *, const struct js_stream *, bool with_diagno
 /* ---- within this folder ---- */
 
 enum source_state {
-	SOURCE_SEARCHING, /* the stored messages, backwards, for its position */
-	SOURCE_WAITING,	  /* until it asks for a consumer */
+	SOURCE_SEARCHING, /* it searches the stored messages backwards for its position */
+	SOURCE_WAITING,	  /* it waits before it asks the origin for a consumer */
 	SOURCE_ASKING,
 	SOURCE_COPYING,
 };
@@ -71,64 +77,75 @@ struct source {
 	const struct stream_source *config;
 	bool mirror;
 	struct arena memory;
-	/* "<origin> <filters> <destinations>" names it across updates and in Nats-Stream-Source. */
+	/* `name` is "<origin> <filters> <destinations>".  It identifies the source across updates
+	 * and in Nats-Stream-Source. */
 	struct str name, origin, mapping;
-	struct transform **transforms; /* one for each of the configuration's; NULL: unchanged */
+	/* One for each configured subject transform; a NULL entry leaves the subject as it is. */
+	struct transform **transforms;
 	unsigned transform_count;
-	struct filter_entry *direct; /* in the account's direct_mirrors */
+	struct filter_entry *direct; /* its entry in the account's direct_mirrors */
 
-	/* Stored, and in logs, snapshots and backups.  A mirror's position is its stream's last sequence. */
-	uint64_t committed_seq;	   /* in the origin: it needs no message up to here; 0: none */
-	char identity[NAME_SHORT]; /* of the origin; empty: unknown */
+	/* Durable state, also in Raft logs, snapshots and backups.  A mirror's position is its
+	 * stream's last sequence. */
+	uint64_t committed_seq;	   /* origin sequence up to which copying is done; 0: none */
+	char identity[NAME_SHORT]; /* the origin's Nats-Stream-Identity; empty: unknown */
 	bool filling;		   /* a mirror that has never caught up */
 
-	/* Of the leader's present attempt. */
-	uint64_t seq;	/* committed_seq, with the copies in flight to a replicated log */
-	bool recreated; /* the origin was: it is copied from its start */
+	/* State of the current attempt to copy, on the stream's leader only. */
+	uint64_t seq;	/* like committed_seq, but including copies that Raft has yet to commit */
+	bool recreated; /* the origin was deleted and created anew, so copy from its start */
 	uint64_t search_below, search_span;
 
 	enum source_state state;
 	struct timer timer;
 	struct dirty dirty;
-	struct endpoint *endpoints; /* the reply subject, or the deliver subject */
-	struct watch origin_api;    /* of an external origin */
-	bool cut_off;		    /* nobody subscribes to that API */
+	struct endpoint *endpoints; /* subscription to the API's reply, or to the deliveries */
+	struct watch origin_api;    /* watches for subscribers to an external origin's API */
+	bool cut_off;		    /* nobody subscribes to the external origin's API */
 	char consumer[JS_NAME_MAX + 1];
-	uint64_t number; /* of the consumer's last delivery */
+	uint64_t number; /* consumer sequence of the last delivery received */
 	uint64_t lag;
-	int64_t heartbeat, asked_at, heard_at; /* monotonic; 0: never */
+	/* In ns: the heartbeat interval; the monotonic times of the last request to the origin, and
+	 * of its last message (0: never). */
+	int64_t heartbeat, asked_at, heard_at;
 	unsigned failures;
-	unsigned silences; /* consumers that fell silent since it last caught up */
-	unsigned api_level; /* that it asks for: lowered for an older origin */
+	unsigned silences; /* consumers that fell silent since the source last caught up */
+	unsigned api_level; /* JetStream API level in its requests; lowered for an older origin */
 	uint64_t stalled_on; /* hash of the flow control subject that the last heartbeats named */
 	unsigned stalls;
-	uint64_t refused_seq; /* the last one whose refusal was logged */
-	char *error; /* as JSON; NULL: none */
+	uint64_t refused_seq; /* origin sequence of the last message that this stream refused */
+	char *error; /* the API error for stream info, as JSON; NULL: none */
 
-	/* For its diagnosis. */
+	/* The remaining members serve source_diagnose. */
 	char *refusal;			    /* why refused_seq was refused; NULL: none was */
-	int64_t refused_wall, failing_wall; /* since when it is, and since when there is an error */
-	uint64_t passed_seq;		    /* the position of the consumer in its last heartbeat */
+	/* Wall times at which refused_seq was first refused, and at which `error` began. */
+	int64_t refused_wall, failing_wall;
+	uint64_t passed_seq; /* origin sequence that the consumer's last heartbeat reported */
 };
 
 #define SOURCE_TIMEOUT "timeout waiting for the origin"
 
-uint64_t source_taken(struct source *); /* `seq`, after a mirror's has followed its stream */
-void source_changed(struct source *); /* it is written with the commit */
+/* source_taken - the origin sequence up to which messages are copied.  For a mirror it first sets
+ * `seq` to the stream's last sequence. */
+uint64_t source_taken(struct source *);
+void source_changed(struct source *); /* has the source's state stored with the commit */
 void source_set_lag(struct source *, uint64_t messages);
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);
-enum result source_search(struct source *); /* one slice */
+/* source_search - one slice of the search for the source's position in the stored messages. */
+enum result source_search(struct source *);
 struct diagnosis;
 void source_diagnose(const struct source *, struct diagnosis *);
-void source_write_diagnosis(struct json_out *, const struct source *); /* the member "natsd" */
+/* source_write_diagnosis - writes the diagnosis as the JSON member "natsd". */
+void source_write_diagnosis(struct json_out *, const struct source *);
 
 void source_on_timer(struct timer *);
-void source_restart(struct source *); /* soon, with a new consumer */
+void source_restart(struct source *); /* starts over soon, with a new consumer */
 void source_listen(struct source *, struct str subject, const struct endpoint_ops *);
 void source_delete_consumer(const struct source *);
 
 void source_copy_from(struct source *, struct str deliver_subject);
-void source_skip_to(struct source *, uint64_t seq); /* a mirror's origin has nothing up to there */
+/* source_skip_to - advances a mirror to `seq`, because its origin has no messages up to there. */
+void source_skip_to(struct source *, uint64_t seq);
 
 #endif

@@ -10,9 +10,10 @@
 #include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/publish.h"
 
-#define STALLS_REPORTED 3u /* heartbeats in a row that name one flow control request */
+/* A stall is reported once this many heartbeats in a row name the same flow control request. */
+#define STALLS_REPORTED 3u
 
-/* A purge may move a mirror ahead of its origin. */
+/* A mirror's position is its stream's last sequence, which a purge may move ahead of the origin. */
 uint64_t
 source_taken(struct source *src)
 {
@@ -39,7 +40,7 @@ answer_flow(const struct source *src, struct str subject)
 	    .headers = headers_end(headers) });
 }
 
-/* subject empty: the consumer is not stalled. */
+/* `subject` is the flow control request that the origin's consumer waits for; empty: none. */
 static void
 track_stall(struct source *src, struct str subject)
 {
@@ -72,7 +73,9 @@ take_heartbeat(struct source *src, struct str headers)
 	(void)num_parse_u64(header_get(headers, STR("Nats-Last-Stream")), 0, STORE_SEQ_MAX, &src->passed_seq);
 	if (stalled.n == 0 && src->lag == 0)
 		src->silences = 0;
-	if (stalled.n == 0 && src->filling) /* the messages that were pending have been removed */
+	/* A heartbeat without a stall means that the origin has nothing left: the pending messages
+	 * were removed there. */
+	if (stalled.n == 0 && src->filling)
 		source_set_lag(src, 0);
 	track_stall(src, stalled);
 	answer_flow(src, stalled);
@@ -84,7 +87,7 @@ static struct str
 copied_headers(const struct source *src, const struct frame_msg *from, uint64_t seq,
     struct arena *memory)
 {
-	/* A mirror keeps the first. */
+	/* Headers that are stripped from a copy.  A mirror keeps Nats-Stream-Source. */
 	static const char *const dropped[] = { "Nats-Stream-Source:", "Nats-Expected-", "Nats-Batch-",
 		NULL };
 	struct str kept = headers_without(memory, from->headers, dropped + src->mirror);
@@ -156,7 +159,7 @@ take_message(struct source *src, struct request *rq)
 		src->number++;
 		src->seq = of.seq;
 	} else if (!request_is_deferred(rq)) {
-		src->failures = 2; /* a full stream is not asked for in a tight loop */
+		src->failures = 2; /* back off, or a full stream would retry in a tight loop */
 		source_restart(src);
 		return;
 	}

@@ -8,9 +8,9 @@
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/diagnosis.h"
 
-#define ANSWER_NS (2 * NS_PER_S) /* after which an origin counts as silent */
+#define ANSWER_NS (2 * NS_PER_S) /* an origin that takes longer to reply counts as unreachable */
 #define HEARTBEATS_MISSED 3
-#define FILTERS_MAX 16u /* that are compared with the subjects of the origin */
+#define FILTERS_MAX 16u /* most filters that are compared with the origin's subjects */
 
 static bool
 is_out_of_service(const struct js_stream *s, struct diagnosis *d)
@@ -85,7 +85,8 @@ has_failed(const struct source *src, struct diagnosis *d)
 
 /* ---- the messages ---- */
 
-/* The origin may have removed the refused message since. */
+/* Whether this stream refuses the next message.  With no lag left, the origin has removed that
+ * message, and the refusal no longer counts. */
 static bool
 is_refused(const struct source *src, struct diagnosis *d)
 {
@@ -94,7 +95,9 @@ is_refused(const struct source *src, struct diagnosis *d)
 	    ": %s.", src->refused_seq, STR_ARG(src->config->name), src->refusal));
 }
 
-/* Returns how many there are.  0: it takes all subjects, or has too many. */
+/*
+ * Returns the number of the source's filters.  0: it takes all subjects, or has over FILTERS_MAX.
+ */
 static unsigned
 list_filters(const struct stream_source *c, struct str filters[FILTERS_MAX])
 {
