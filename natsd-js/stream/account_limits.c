@@ -1,5 +1,5 @@
 /*
- * A negative limit is none.
+ * Checks the storage limits of the server and of accounts.  A negative limit means unlimited.
  */
 #include "config.h"
 
@@ -11,8 +11,9 @@
 #include "common/message/group_frame.h"
 #include "natsd-js/stream/account_limits.h"
 
-#define OVERSHOOT_PART 8u /* of its limit, by which the publishes in flight may take a server beyond it */
-#define RAFT_LOG_SHARE 8u /* of the volume, up to ... */
+/* Publishes in flight may take a clustered server 1/OVERSHOOT_PART beyond its memory limit. */
+#define OVERSHOOT_PART 8u
+#define RAFT_LOG_SHARE 8u /* the Raft log gets 1/8 of the volume, at most RAFT_LOG_BYTES */
 #define RAFT_LOG_BYTES (UINT64_C(256) << 20)
 
 static int64_t
@@ -67,7 +68,7 @@ reservation_of(const struct stream_config *c)
 	return (c != NULL && c->max_bytes > 0 ? (uint64_t)c->max_bytes : 0);
 }
 
-/* A stream without max_bytes still needs one byte. */
+/* Checks that a reservation fits the limit.  A stream without max_bytes needs one free byte. */
 static int
 reserve(uint64_t reserved, uint64_t bytes, int64_t limit, enum storage storage, struct api_failure *why)
 {
@@ -77,7 +78,8 @@ reserve(uint64_t reserved, uint64_t bytes, int64_t limit, enum storage storage, 
 	    API_STORAGE_RESOURCES_EXCEEDED, NULL, NULL));
 }
 
-/* What natsd-raft has taken already for its reserve is part of its share. */
+/* The bytes that file streams can hold on this volume.  natsd-raft's reserve is added back, since
+ * it is part of the Raft log's share, which is subtracted at the end. */
 int64_t
 js_volume_limit(const struct jetstream *js, uint64_t used)
 {
@@ -110,7 +112,9 @@ js_server_may_reserve_beside(const struct jetstream *js, const struct stream_con
 	return (reserve(others, bytes, server_limit(js, c->storage), c->storage, why));
 }
 
-/* Without tiers, each replica reserves its bytes. */
+/*
+ * Unless the account's limits are tiered by replica count, max_bytes counts once for each replica.
+ */
 int
 js_account_may_reserve(const struct js_account *a, const struct stream_config *c,
     const struct account_figures *others, bool joins, struct api_failure *why)
@@ -135,7 +139,9 @@ js_exceeds_limit(const struct jetstream *js, enum storage storage)
 	return (!fits(js->lanes[storage]->used_bytes, 0, server_limit(js, storage)));
 }
 
-/* A tier's limit is for one replica; without tiers, all replicas count. */
+/*
+ * A limit that is tiered by replica count applies to one copy of the data; any other to all copies.
+ */
 int
 js_account_may_store(const struct js_account *a, const struct stream_config *c, uint64_t bytes,
     struct api_failure *why)

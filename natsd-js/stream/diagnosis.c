@@ -9,7 +9,7 @@
 #include "natsd-js/stream/verdict.h"
 
 #define DIAGNOSIS_STEPS 8u
-#define PAIRS_MAX 256u /* of a filter and a subject, that are compared */
+#define PAIRS_MAX 256u /* most comparisons of a filter with a stream subject */
 
 static const struct {
 	const char *code;
@@ -106,7 +106,7 @@ stream_diagnose_intake(const struct js_stream *s, struct diagnosis *d)
 	    diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, so the stream takes no new messages."));
 }
 
-/* Copies and transformed messages may have any subject. */
+/* A stream with sources, a mirror or a transform may hold any subject, so it is not checked. */
 bool
 stream_diagnose_filters(const struct js_stream *s, const struct str *filters, unsigned n, struct diagnosis *d)
 {

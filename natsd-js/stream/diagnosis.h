@@ -15,10 +15,12 @@
 
 #include "natsd-js/stream/js_stream.h"
 
-/* The status page lists all as held up that are not fine. */
+/*
+ * How a consumer, mirror or source is doing.  The status page lists all but READER_FINE as held up.
+ */
 enum reader_state {
 	READER_FINE,
-	READER_WAITS, /* as it may in a healthy system: for its client, or for a message that matches */
+	READER_WAITS, /* a normal wait, for its client or for a matching message */
 	READER_STUCK, /* an operator has to act */
 };
 
@@ -69,35 +71,41 @@ enum cause { CAUSE_LIST(CAUSE_ENUM) };
 
 struct diagnosis {
 	enum cause cause;
-	int64_t since_wall; /* 0: not known */
+	int64_t since_wall; /* wall time at which the cause began; 0: unknown */
 	char reason[API_TEXT_MAX + 256];
 };
 
-/* diagnose - fills it in; a long reason is cut.  true. */
+/* diagnose - fills in the diagnosis, truncating a long reason.  Always returns true. */
 bool diagnose(struct diagnosis *, enum cause, int64_t since_wall, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
 enum reader_state diagnosis_state(const struct diagnosis *);
-void diagnosis_write(struct json_out *, const struct diagnosis *); /* the member "natsd" */
+/* diagnosis_write - writes the diagnosis as the JSON member "natsd". */
+void diagnosis_write(struct json_out *, const struct diagnosis *);
 
-/* For reasons: "1 message", "2 messages". */
+/* printf helpers for a count with its noun: "1 message", "2 messages". */
 #define COUNT_FMT "%" PRIu64 " %s%s"
 #define COUNT_ARG(n, noun) (uint64_t)(n), (noun), (n) == 1 ? "" : "s"
 
-/* diagnosis_wall - of a time of the monotonic clock; 0 stays 0.  diagnosis_round - a duration, for a reader. */
+/*
+ * diagnosis_wall - converts a monotonic time to wall time; 0 stays 0.
+ * diagnosis_round - rounds a duration down for display: to seconds, or below one to milliseconds.
+ */
 int64_t diagnosis_wall(const struct jetstream *, int64_t at);
 int64_t diagnosis_round(int64_t ns);
 
 /*
- * stream_diagnose_hang - its disk does not answer, so that a request of the stream might wait for ever.
- * stream_diagnose_store - that, or its store can record nothing, not even a delivery.
- * stream_diagnose_intake - its store takes no new messages.
+ * Each returns true, and fills in the diagnosis, if:
+ * stream_diagnose_hang - the stream's disk does not answer, so a request might wait for ever;
+ * stream_diagnose_store - the disk hangs, or the store cannot even record a delivery;
+ * stream_diagnose_intake - the store takes no new messages.
  */
 bool stream_diagnose_hang(const struct js_stream *, struct diagnosis *);
 bool stream_diagnose_store(const struct js_stream *, struct diagnosis *);
 bool stream_diagnose_intake(const struct js_stream *, struct diagnosis *);
 
-/* stream_diagnose_filters - none of them can match a subject that the stream takes.  No filter matches all. */
+/* stream_diagnose_filters - true if none of the filters can match a subject of the stream.  With n
+ * == 0 everything matches. */
 bool stream_diagnose_filters(const struct js_stream *, const struct str *filters, unsigned n, struct diagnosis *);
 
 #endif

@@ -4,9 +4,12 @@
 #include "natsd-js/serve/request_queue.h"
 #include "natsd-js/stream/hold.h"
 
-#define SERIES_NS (40 * NS_PER_MS)	     /* of holds in a row, after which there is a ... */
-#define PAUSE_TURNS 6u		     /* ... pause for the stream's other work */
-#define READS_CHECKED 64u /* a publish waits behind more slow reads than these, if any of them is a get */
+/* How long requests may hold a stream exclusively, back to back, before they have to pause. */
+#define SERIES_NS (40 * NS_PER_MS)
+#define PAUSE_TURNS 6u /* turns without a hold, which let the stream's other work run */
+/* The most slow reads that are checked for a publish.  With more, it waits if any checked one is a
+ * get. */
+#define READS_CHECKED 64u
 
 static bool
 has_paused(const struct js_stream *s)
@@ -14,7 +17,8 @@ has_paused(const struct js_stream *s)
 	return (!s->hold.active && s->js->turns - s->hold.last_turn > PAUSE_TURNS);
 }
 
-/* A slow read is among the work that the pause is for. */
+/* Whether the request must wait because the stream has been held for too long.  A slow read is
+ * exempt, since the pause is meant to let it run. */
 static bool
 awaits_pause(const struct request *rq)
 {

@@ -9,16 +9,19 @@
 #include "natsd-js/serve/api_call.h"
 #include "natsd-js/stream/change_log.h"
 
-/* For the log. */
+/* Formats a stream as 'account > name' in log messages. */
 #define STREAM_FMT "'%s > %s'"
 #define STREAM_ARG(s) (s)->account->name.p, (s)->name.p
 
-/* The last sequence that was used, whose message may be gone (message.c). */
+/* The time and id of the stream's last message, kept even after its removal (message.c). */
 struct last_message {
-	bool known; /* read from the store at the first need */
+	bool known; /* `time` and `id` are loaded; that happens on first use */
 	int64_t time;
 	struct buf id;
-	bool is_erased; /* with its message: a publish may still expect the id, but it is written nowhere */
+	/*
+	 * The message was erased: `id` still serves Nats-Expected-Last-Msg-Id, but is never stored.
+	 */
+	bool is_erased;
 	struct dirty dirty;
 };
 
@@ -27,102 +30,140 @@ struct js_stream {
 	struct js_account *account;
 	struct lane *lane;
 	struct stream *stored;
-	struct str name; /* terminated */
-	uint64_t id;	 /* unique over both stores */
-	uint64_t blame;	 /* its key (core/blame.h) */
-	struct stream_config *claimed; /* while it is offline: its subjects stay taken; may be NULL */
-	char *offline;	 /* why it can only be deleted; NULL: it is in service */
+	struct str name; /* NUL-terminated */
+	uint64_t id;	 /* unique among both file and memory streams */
+	uint64_t blame;	 /* identifies the stream in the crash record (core/blame.h) */
+	/* The configuration of an offline stream, kept so that its subjects stay taken; may be
+	 * NULL. */
+	struct stream_config *claimed;
+	char *offline;	 /* why the stream is offline and can only be deleted; NULL: in service */
 
-	/* Stored, and in logs, snapshots and backups; so are its messages, sources and consumers. */
+	/* Durable state.  Like messages, sources and consumers, it is also in Raft logs, snapshots
+	 * and backups. */
 	struct stream_config *config;
 	struct last_message last;
 
 	/* Derived from the configuration. */
 	struct stream_limits limits;
 	struct transform *transform, *republish; /* NULL: none */
-	struct str ack_head;			 /* a publish acknowledgement up to its sequence */
+	struct str ack_head; /* the constant start of a publish acknowledgement's JSON */
 	struct endpoint *endpoints;
-	struct filter_entry *subjects; /* in the account's tree */
+	struct filter_entry *subjects; /* its entries in js_account.subjects */
 
-	/* Of the work in progress.  Only tasks, open batches and schedules are stored. */
-	uint64_t commit;     /* of its lane: the last one that concerns this stream */
-	uint64_t part;	     /* likewise (core/lane.h), which a bypass must not overtake */
+	/*
+	 * State of the work in progress.  Only tasks, open batches and schedules survive a restart.
+	 */
+	uint64_t commit;     /* number of the lane's last commit that concerns this stream */
+	/* lane.part at the stream's last ordinary work.  Later output may skip the wait for a
+	 * commit only once that part is sent. */
+	uint64_t part;
+	/* The first sequence stored by the open commit and by the one in flight, at index commit %
+	 * 2. */
 	struct first_stored {
 		uint64_t commit, seq;
-	} first_stored[2];   /* in the open commit and the one in flight, at their numbers modulo 2 */
+	} first_stored[2];
+	/* The span of sequences removed by the open commit and by the one in flight, at index
+	 * commit % 2. */
 	struct fresh_gap {
 		uint64_t commit, first, last;
-		uint64_t subjects; /* a bit for the hash of each */
-	} fresh_gaps[2];     /* likewise, around the messages that they remove */
-	uint64_t used_bytes; /* as counted in account and lane ... */
-	unsigned used_replicas; /* ... under this number of replicas */
-	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */
+		uint64_t subjects; /* one bit for the hash of each removed message's subject */
+	} fresh_gaps[2];
+	/* The stream's size as last added to its account's and lane's totals. */
+	uint64_t used_bytes;
+	unsigned used_replicas; /* where used_bytes is counted in js_account.used_by_replicas */
+	/* It has changed on a parallel thread, and is listed for js_streams_count_changed. */
+	bool uncounted;
 	SLIST_ENTRY(js_stream) changed;
 	struct timer expiry;
-	int64_t ids_unreadable_until; /* monotonic; a replica counts as unfit for a while after a failed search of its ids */
+	/* After a failed lookup of a message id, the stream is reported as unreadable until this
+	 * monotonic time. */
+	int64_t ids_unreadable_until;
 
-	/* Its log. */
+	/* Where the stream's changes are logged, and its replication state. */
 	const struct stream_log_ops *log;
-	enum result (*before_write)(struct js_stream *); /* a message, removal or update, which needs RESULT_OK; usually NULL */
-	struct replica *replica;  /* the state behind that table, if it is assigned */
-	struct gate *gate;	  /* NULL: it is not replicated */
-	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
-	bool standby;		  /* it does not lead: no publishers, no sources */
-	bool retention_waited;	  /* it has kept messages because it lacked consumers */
-	struct {		  /* the rest of a sweep, which waits for the log */
+	/* Usually NULL.  Called before a message, removal or update, which fails unless it returns
+	 * RESULT_OK. */
+	enum result (*before_write)(struct js_stream *);
+	struct replica *replica;  /* the state behind `log` in a cluster; else NULL */
+	struct gate *gate; /* holds output until Raft commits; NULL: the stream is not replicated */
+	/*
+	 * If not 0, a repair is removing the messages from this sequence on, to fetch them again.
+	 */
+	uint64_t repair_from;
+	bool standby; /* this copy is not the leader: it takes no publishes and runs no sources */
+	/* Retention has kept messages because this server did not know all consumers yet. */
+	bool retention_waited;
+	/* The rest of a scan for messages that no consumer needs; it waits for a Raft proposal. */
+	struct {
 		bool due, unwanted;
 		uint64_t from, after_proposal;
 	} sweep;
-	uint64_t withdrawal; /* the last proposal for a consumer's loss of interest */
-	int64_t withdrawal_until; /* until then, later removals move it on */
+	/*
+	 * Number of the last Raft proposal that removes messages because a consumer lost interest.
+	 */
+	uint64_t withdrawal;
+	int64_t withdrawal_until; /* until this time, further such removals update `withdrawal` */
 
 	struct request_queues requests;
-	struct hold hold; /* by the first of them */
-	uint64_t parked_with_account; /* until its account's queue has given out so many, see parking.c */
+	struct hold hold; /* set while one request keeps the stream unchanged (hold.h) */
+	/*
+	 * The stream has requests in its account's queue until that queue's `taken` reaches this.
+	 */
+	uint64_t parked_with_account;
 
-	STAILQ_HEAD(task_list, task) tasks, blocked_tasks; /* task.h */
-	struct task *newest_task;  /* that the last removal has left; may be NULL */
+	/* Unfinished long operations (task.h), and those that wait for a disk fault to end. */
+	STAILQ_HEAD(task_list, task) tasks, blocked_tasks;
+	struct task *newest_task;  /* the task that the last removal has queued; may be NULL */
 	struct timer task_timer, unblock_timer;
 	struct dirty tasks_dirty;
-	unsigned labels; /* the features that are stored under STREAM_LABELS_KEY */
-	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
-	unsigned frozen;		/* backups that are saving its consumers */
-	bool suspect; /* a death counts against it */
-	bool has_refused_own; /* a message of the server, which the log has said */
-	bool has_overflowed;  /* likewise: it has evicted below max_bytes (overflow.h) */
+	unsigned labels; /* bits of api/stored_feature.h, as stored under STREAM_LABELS_KEY */
+	struct stream_loading *loading; /* NULL unless its consumers are being loaded or unloaded */
+	unsigned frozen; /* number of backups that are saving its consumers; requests wait */
+	bool suspect; /* the stream is blamed for an earlier crash of natsd-js */
+	bool has_refused_own; /* its refusal of a server-generated message has been logged */
+	bool has_overflowed;  /* its eviction of messages on a full disk has been logged */
 	bool purging; /* what the store removes now is part of a purge */
 
+	/* The latest eviction: a removal of old messages because the disk is full (overflow.h). */
 	struct {
-		uint64_t below;	   /* the sequence, also of one that a follower has asked for; 0: none yet */
-		uint64_t proposal; /* its number in the log */
-		uint64_t limit;	   /* the max_bytes by which a follower has judged */
-		int64_t at;	   /* when it removed some; monotonic */
-		int64_t judge_at;  /* no message causes another before */
-	} eviction; /* the last one below max_bytes (overflow.h) */
+		uint64_t below;	   /* messages below this sequence are evicted; 0: none yet */
+		uint64_t proposal; /* number of the purge's Raft proposal */
+		uint64_t limit;	   /* on a follower: the max_bytes on which its request is based */
+		int64_t at;	   /* monotonic time at which messages were last evicted */
+		int64_t judge_at;  /* earliest time for the next attempt to make room */
+	} eviction;
 	int64_t ids_shed_at; /* when the log last said that a full disk shortens its duplicate window; 0: never */
 
-	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
-	size_t batch_bytes;	     /* while an atomic batch is stored: the room its rest needs */
-	uint64_t batch_end;	     /* likewise: the sequence behind it; 0 once tasks cover its rest */
-	uint64_t batch_messages;     /* likewise: all that it has */
-	struct schedules *schedules; /* schedule/schedule.h; NULL: it allows none */
-	struct name_list sources;    /* source/source.h; or its one mirror origin */
+	struct name_list batches[2]; /* open batches, by enum batch_kind (batch/batch.h) */
+	/* While an atomic batch is stored: commit room for its remaining messages. */
+	size_t batch_bytes;
+	/*
+	 * The sequence after the atomic batch being stored; 0 once its removals are left to tasks.
+	 */
+	uint64_t batch_end;
+	uint64_t batch_messages;     /* number of messages in the atomic batch being stored */
+	struct schedules *schedules; /* schedule/schedule.h; NULL: the stream allows none */
+	struct name_list sources;    /* its sources, or its one mirror origin (source/source.h) */
 
 	/* Its consumers, and what is derived from them. */
 	struct name_list consumers;
-	struct name_list listed_consumers; /* all but the direct ones of mirrors and sources */
-	struct id_table tagged_consumers;  /* by consumer_tag */
-	struct filter_tree filters; /* of its consumers */
-	uint64_t searches;	    /* of that tree, to visit each consumer once */
-	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
-	uint64_t consumers_added;   /* ever */
-	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
+	struct name_list listed_consumers; /* all but the direct consumers of mirrors and sources */
+	struct id_table tagged_consumers;  /* the consumers, keyed by consumer_tag() */
+	struct filter_tree filters; /* finds the consumers whose filters match a subject */
+	uint64_t searches; /* numbers the searches of `filters`, to visit each consumer once */
+	/* Below this sequence, an unacknowledged message may no longer match its consumer's
+	 * filters. */
+	uint64_t refiltered_below;
+	uint64_t consumers_added;   /* total so far; never decreases */
+	uint32_t exempt_consumers;  /* consumers of mirrors and sources, which limits ignore */
 	uint32_t consumers_led, consumers_offline;
-	int64_t delivers_at;	  /* the consumers that have waited for its newest messages are due by then */
-	bool news_full;		  /* so much news is outstanding that further changes have to wait */
-	struct news *news;	  /* consumer_news.c; NULL: there never were any */
-	uint64_t news_end;	  /* the number of the next one */
-	LIST_HEAD(, forgotten) forgotten; /* deleted ones whose deliveries are still being removed from the store */
+	/* Consumers woken by the newest message have their timers due by then. */
+	int64_t delivers_at;
+	bool news_full;		  /* `news` is full, so further changes have to wait */
+	struct news *news;	  /* changes queued for consumers (consumer_news.c); may be NULL */
+	uint64_t news_end;	  /* the number that the next change in `news` gets */
+	/* Deleted consumers whose deliveries are still being removed from the store. */
+	LIST_HEAD(, forgotten) forgotten;
 };
 
 static inline struct js_stream *
@@ -137,21 +178,27 @@ stream_is_replicated(const struct js_stream *s)
 	return (s->gate != NULL);
 }
 
-/* api_stream - the stream in the subject.  NULL: it is missing or offline, see call->why. */
+/* api_stream - the stream that the request's subject names.  NULL: it is missing or offline, and
+ * call->why says which. */
 struct js_stream *api_stream(struct api_call *);
 
 /* js_walk_children - for a name_walk through accounts, streams and consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
-/* js_stream_is_blocked - it is a replica that waits at a removal which its disk holds up. */
+/* js_stream_is_blocked - whether the stream is replicated, and stopped at a removal by a disk
+ * fault. */
 static inline bool
 js_stream_is_blocked(const struct js_stream *s)
 {
 	return (!STAILQ_EMPTY(&s->blocked_tasks) && stream_is_replicated(s));
 }
 
-/* js_stream_holds_consumers - by a long task, a repair, a recount, or loading, unloading or saving them.
- * js_stream_is_busy - with that or a hold, or its consumers are far behind: other work returns WAIT_STREAM. */
+/*
+ * js_stream_holds_consumers - whether consumers must wait: for a long task, a repair or a recount
+ *	of subjects, or while they are loaded, unloaded or saved.
+ * js_stream_is_busy - whether other work must return WAIT_STREAM: for those reasons, because one
+ *	request holds the stream, or because too many changes are queued for its consumers.
+ */
 static inline bool
 js_stream_holds_consumers(const struct js_stream *s)
 {
@@ -196,12 +243,13 @@ js_stream_is_stalled(const struct js_stream *s)
 }
 
 /*
- * js_stream_begin_bypass - before work that changes only volatile consumers, and so need not wait for the file
- *	store.  The stream may be NULL.  js_stream_end_bypass - after that work, which must not delete the stream.
- * js_stream_bar_bypass - no later work bypasses what is in the open commit by now.
+ * js_stream_begin_bypass - call it before work that changes only consumers which do not outlive the
+ *	server, so that its output need not wait for the file store.  The stream may be NULL.
+ * js_stream_end_bypass - call it after that work, which must not delete the stream.
+ * js_stream_bar_bypass - keeps such output from overtaking what the open commit has by now.
  */
 struct stream_bypass {
-	struct js_stream *stream; /* NULL: the work takes the usual way */
+	struct js_stream *stream; /* NULL: no bypass; the output waits for the commit */
 	uint64_t commit, part;
 };
 struct stream_bypass js_stream_begin_bypass(struct js_stream *);
@@ -213,8 +261,8 @@ js_stream_bar_bypass(struct js_stream *s)
 	s->part = s->lane->first->part;
 }
 
-/* js_stream_touch - reads of the stream wait for the open commit.
- * js_stream_changed - the same, and its bytes are counted anew. */
+/* js_stream_touch - makes later reads of the stream wait for the open commit.
+ * js_stream_changed - does that, and updates the storage totals of its account and lane. */
 static inline void
 js_stream_touch(struct js_stream *s)
 {
@@ -226,9 +274,10 @@ js_stream_touch(struct js_stream *s)
 		atomic_store_explicit(&s->account->commit, s->commit, memory_order_relaxed);
 }
 void js_stream_changed(struct js_stream *);
-void js_streams_count_changed(struct jetstream *); /* after a fork, which puts that off */
+/* js_streams_count_changed - updates the storage totals for streams changed on parallel threads. */
+void js_streams_count_changed(struct jetstream *);
 
-/* js_stream_at_work - a death from now on counts against it. */
+/* js_stream_at_work - if natsd-js crashes from now on, this stream is blamed (core/blame.h). */
 static inline void
 js_stream_at_work(const struct js_stream *s, enum work work)
 {
@@ -241,16 +290,17 @@ js_stream_at_work(const struct js_stream *s, enum work work)
 #endif
 }
 
-/* js_stream_drop_filters - of its consumers, tasks and requests: before the store's stream goes or is cut. */
+/* js_stream_drop_filters - frees the store searches that its consumers, tasks and requests hold.
+ * Call it before the stored stream is deleted or truncated. */
 void js_stream_drop_filters(struct js_stream *);
 
 /*
  * js_stream_load - puts a stored stream into service, with its consumers; offline if it cannot be
- *	read.  NULL: the account has another stream of that name.  Consumers that take more than a slice follow
- *	in later turns, and the sequel then runs in slices too, before the stream serves.
+ *	read.  NULL: the account has another stream of that name.  If the consumers take more than a
+ *	slice, they and the load_sequel callback continue in later turns, before the stream serves.
  * js_stream_unload - takes it out of service; what is stored stays.
- * js_stream_prepare_unload - a slice of the consumers, before that or, with `ends`, before it is deleted.  It is
- *	busy from then on.
+ * js_stream_prepare_unload - unloads a slice of the consumers, before js_stream_unload or, with
+ *	`ends`, before deletion.  The stream is busy from then on.
  */
 typedef enum result load_sequel(struct js_stream *, struct stream_keys_cursor *);
 struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *, load_sequel *);
@@ -258,32 +308,39 @@ void js_stream_unload(struct js_stream *);
 enum result js_stream_prepare_unload(struct js_stream *, bool ends);
 void js_stream_set_standby(struct js_stream *, bool);
 
-/* js_stream_restored - it was loaded just now, and appears with the open commit. */
+/* js_stream_restored - announces a stream just loaded from a backup as created, with the open
+ * commit. */
 void js_stream_restored(struct js_stream *);
 
-/* js_stream_store_config - where js_stream_load finds it.  Results as of stream_put. */
+/* js_stream_store_config - stores the configuration for js_stream_load.  Returns stream_put's
+ * result. */
 #define STREAM_CONFIG_KEY STR("config")
 enum result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
 
-/* js_stream_flush - sets small state, or removes it if the value is empty, for a struct dirty.
- * WAIT_ROOM: the commit is full. */
+/* js_stream_flush - stores a key and value with the stream, typically from a struct dirty's
+ * flush().  An empty value removes the key.  WAIT_ROOM: the commit is full. */
 enum result js_stream_flush(struct js_stream *, struct str key, struct str value);
 
-/* js_stream_flush_label - likewise, notes whether the stream's own state uses a feature of
+/*
+ * js_stream_flush_label - stores whether the stream's own state uses a feature of
  * api/stored_feature.h.  The key is that of a consumer with an impossible name, since every release
- * reads those. */
+ * reads the consumers' keys.
+ */
 #define STREAM_LABELS_KEY STR("consumer/natsd.features")
 enum result js_stream_flush_label(struct js_stream *, unsigned feature, bool used);
 
-/* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
- * prefix.  A key for which it returns false is stale, and is removed.
- * js_stream_read_keys_from - a slice of that. */
+/*
+ * js_stream_read_keys - calls `read` for the stream's stored keys under a prefix, in order and
+ *	without the prefix.  A key for which it returns false is stale, and is removed.
+ * js_stream_read_keys_from - the same, one slice for each call.
+ */
 typedef bool key_reader(void *arg, struct str key, struct str value);
 void js_stream_read_keys(struct js_stream *, struct str prefix, key_reader *read, void *arg);
 enum result js_stream_read_keys_from(struct js_stream *, struct str prefix, struct stream_keys_cursor *, key_reader *read,
     void *arg);
 
-/* js_stream_identity - differs between two streams of one name.  api_reply_identity - as a header of the reply. */
+/* js_stream_identity - a token that tells a stream from an earlier one of the same name.
+ * api_reply_identity - adds that token to the reply, as the header STREAM_IDENTITY. */
 #define STREAM_IDENTITY "Nats-Stream-Identity"
 void js_stream_identity(int64_t created, char out[NAME_SHORT]);
 void api_reply_identity(struct api_call *, int64_t created);

@@ -4,13 +4,15 @@
 
 #include "natsd-js/stream/js_stream.h"
 
-/* markers_expiry_due - the store says that messages may have expired; they go when there is room. */
+/* markers_expiry_due - schedules the removal of expired messages, when the store reports some. */
 void markers_expiry_due(struct js_stream *);
 
-/* markers_expire_at - what was due at that time, as a replicated log orders. */
+/*
+ * markers_expire_at - removes the messages that had expired at `time`, as a Raft log entry orders.
+ */
 enum result markers_expire_at(struct js_stream *, int64_t time);
 
-/* markers_catch_up - before a request, which must not see expired messages. */
+/* markers_catch_up - removes expired messages before a request, which must not see them. */
 enum result markers_catch_up(struct js_stream *);
 
 #endif

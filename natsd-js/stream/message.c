@@ -1,5 +1,6 @@
 /*
- * The proposal of a message: stored, shown to the consumers, published again, and what it displaces.
+ * Stores an accepted message, tells the consumers, republishes it, and removes the messages that
+ * limits or a roll-up displace.
  */
 #include "config.h"
 
@@ -13,7 +14,7 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
-#define LAST_KEY STR("last") /* sequence u64, time i64, message id */
+#define LAST_KEY STR("last") /* its value: sequence u64, time i64, message id */
 
 /* ---- the last sequence ---- */
 
@@ -111,7 +112,8 @@ message_restore_last(struct js_stream *s, int64_t time, struct str id)
 	store_last(s);
 }
 
-/* The stored id stays when messages without one follow. */
+/* Removes an erased message's id from LAST_KEY.  That may hold the id of an older message than the
+ * last, since messages without an id do not update it. */
 void
 message_erase_id(struct js_stream *s, uint64_t seq)
 {
@@ -129,9 +131,10 @@ message_erase_id(struct js_stream *s, uint64_t seq)
 	}
 }
 
-/* ---- messages in doubt ---- */
+/* ---- messages that reads must not return ---- */
 
-/* Reads wait for no commit while the journal fails, and a power cut would give the sequence to another message. */
+/* Whether the message is not durable because the journal fails.  Reads then wait for no commit, but
+ * must not show it: a power cut would give its sequence to another message. */
 static bool
 awaits_journal(const struct js_stream *s, uint64_t seq)
 {
@@ -155,7 +158,7 @@ message_vouch(const struct js_stream *s, const struct store_message *m, struct e
 	return (RESULT_ERROR);
 }
 
-/* ---- the proposal ---- */
+/* ---- storing a message ---- */
 
 static enum result
 store(struct stream *stored, struct proposed_message *pm, struct err *err)
@@ -167,7 +170,9 @@ store(struct stream *stored, struct proposed_message *pm, struct err *err)
 		(void)err_set(err, "its sequence is already used");
 		return (RESULT_ERROR);
 	}
-	/* The id comes first, since a replica takes a message whose sequence is used for applied. */
+	/*
+	 * Store the id first: once the sequence is used, a replica treats the message as applied.
+	 */
 	if (pm->skipped && pm->m.id.n > 0 && (r = stream_id_put(stored, &pm->m, err)) != RESULT_OK)
 		return (r);
 	if (unused > stream_last_seq(stored) && (r = stream_advance(stored, unused, err)) != RESULT_OK)
@@ -243,7 +248,8 @@ message_apply(struct proposal *p)
 		if (!pm->fetched && !covered)
 			task_enforce_limits(s, &m->subject);
 	}
-	if (pm->rollup == ROLLUP_SUBJECT && !covered) /* A subject that an interest stream skips has nothing to roll up. */
+	/* If an interest stream has skipped the message, its subject has nothing to roll up. */
+	if (pm->rollup == ROLLUP_SUBJECT && !covered)
 		purge_subject(s, m, m->subject);
 	else if (pm->rollup == ROLLUP_ALL && (!covered || pm->skipped))
 		task_purge(s, &(struct proposed_purge){ .filter = FILTER_ALL, .below = m->seq });

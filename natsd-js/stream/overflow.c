@@ -5,10 +5,12 @@
 #include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/proposal.h"
 
-#define JUDGE_NS (50 * NS_PER_MS) /* between two attempts for one stream, since each visits its blocks */
-#define WARN_NS (600 * NS_PER_S)  /* between two lines of the log about one stream's ids */
+/* The pause after a stream has failed to make room, since each attempt visits all its blocks. */
+#define JUDGE_NS (50 * NS_PER_MS)
+#define WARN_NS (600 * NS_PER_S)  /* least interval between warnings about one stream's ids */
 
-/* Each message of a work queue or an interest stream is still owed to a consumer. */
+/* Whether the stream may evict messages.  A work queue or interest stream may not, since a consumer
+ * still needs each of its messages. */
 static bool
 discards_old(const struct js_stream *s)
 {
@@ -30,7 +32,7 @@ asks_leader(const struct js_stream *s)
 	return (!s->log->status(s).leads && s->log->leader_evicts(s));
 }
 
-/* Its last eviction has not been applied yet, and will be. */
+/* Whether the stream's last eviction is still under way. */
 static bool
 is_evicting(const struct js_stream *s)
 {
@@ -79,7 +81,8 @@ overflow_count(struct js_stream *s, uint64_t below, uint64_t messages)
 	s->js->evicted_messages += messages;
 }
 
-/* The bytes by which its blocks exceed max_bytes; 0 unless it may evict them now, and they would make room. */
+/* The bytes by which the stream's block files exceed max_bytes.  0 if it may not evict now, or if
+ * that excess is less than the missing disk space. */
 static uint64_t
 evictable_bytes(const struct js_stream *s, uint64_t shortfall)
 {
@@ -109,7 +112,7 @@ evict(struct js_stream *s, uint64_t bytes)
 	return (true);
 }
 
-/* ---- in their order ---- */
+/* ---- making room: first drop ids, then end backups, then evict ---- */
 
 static bool
 shed_ids(struct lane *files, bool spares_messages)
@@ -125,7 +128,11 @@ shed_ids(struct lane *files, bool spares_messages)
 	return (stored != NULL);
 }
 
-/* Messages stop within a block of the margin, so a larger shortfall is another program's doing. */
+/*
+ * Ends the stream's backups if they keep at least a block of removed messages on disk.  Publishes
+ * overshoot the free space by less than a block, so a larger shortfall is another program's doing,
+ * and ends no backup.
+ */
 static bool
 end_backups(struct js_stream *s, uint64_t shortfall)
 {
@@ -156,7 +163,8 @@ overflow_make_room(struct js_stream *s)
 		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
 	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.judge_at)
 		return (RESULT_OK);
-	if (s->lane->forked) /* shedding ids visits the streams of all owners */
+	/* Dropping ids touches other threads' streams, so retry on the hub's thread. */
+	if (s->lane->forked)
 		return (RESULT_AGAIN);
 	if (!lane_has_room(s->lane, 0))
 		return (WAIT_ROOM);

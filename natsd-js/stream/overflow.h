@@ -15,14 +15,22 @@
 
 #include "natsd-js/stream/js_stream.h"
 
-/* overflow_make_room - before a message for this stream.  Unfinished: it should wait.  RESULT_OK: the store takes or refuses it. */
+/*
+ * overflow_make_room - call it before storing a message; frees space if the disk is full.
+ * RESULT_OK: go on, though the store may still refuse the message.  Otherwise the message should
+ * wait.
+ */
 enum result overflow_make_room(struct js_stream *);
 
-/* overflow_evict_for_follower - a follower has asked for this.  It asks again until the messages are gone.
- * false: that is in vain, since the stream evicts nothing, or has another max_bytes than the follower has judged by. */
+/*
+ * overflow_evict_for_follower - evicts the messages below `below` for a follower with a full disk,
+ * which asks again until they are gone.  false: asking is futile, since the stream never evicts, or
+ * its max_bytes is not `limit`.
+ */
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
 
-/* overflow_count - a purge without a filter has removed so many messages below that sequence.  It counts if it is an eviction. */
+/* overflow_count - adds the messages that an unfiltered purge removed below `below` to the
+ * statistics, if that purge was an eviction. */
 void overflow_count(struct js_stream *, uint64_t below, uint64_t messages);
 
 #endif

@@ -4,7 +4,7 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/proposal.h"
 
-#define PROPOSAL_STEPS_TAKEN 2u /* beside those that the store counts */
+#define PROPOSAL_STEPS_TAKEN 2u /* work steps for a proposal, on top of the store's */
 
 static const struct {
 	int (*record)(struct proposal *, struct api_failure *);
@@ -14,7 +14,7 @@ static const struct {
 	PROPOSAL_LIST(ROW)
 };
 
-/* A consumer that changes between two deaths is not what keeps natsd-js from working. */
+/* A consumer that was blamed for a crash is cleared once it changes, since it evidently works. */
 static void
 track_change(const struct proposal *p)
 {

@@ -7,7 +7,8 @@
 #include "common/base/cursor.h"
 #include "natsd-js/stream/task.h"
 
-/* These hold numbers, hashes, and the names and inboxes of readers. */
+/* Prefixes of keys whose values contain nothing of a message: only numbers, hashes, and the names
+ * and reply subjects of readers. */
 static const char *const impersonal[] = {
 	"cursor/", "open/", "pull/", "replica/", "losses", "letters/", "mirror/", "source/",
 };
@@ -19,7 +20,8 @@ quotes_of_last(struct str value)
 	uint64_t seq = rd_u64(&in);
 
 	(void)rd_u64(&in);
-	return (rd_left(&in) > 0 ? seq : STORE_QUOTES_NONE); /* the rest is its id */
+	/* Any bytes after the sequence and the time are the message's id. */
+	return (rd_left(&in) > 0 ? seq : STORE_QUOTES_NONE);
 }
 
 static bool

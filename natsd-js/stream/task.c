@@ -13,20 +13,25 @@
 #include "natsd-js/stream/task_priv.h"
 
 #define TASKS_KEY STR("tasks")
-#define PURGE_SPAN 4096u /* sequences of one slice */
-#define PURGE_CONSUMERS 32u /* with more, even a short stream is purged in parts: they hear of each message */
-#define SWEEP_GAP_MAX 4096u /* sequences that a sweep takes in to reach a further message */
+#define PURGE_SPAN 4096u /* most sequences that one slice purges */
+/*
+ * With more consumers, even a short stream is purged in slices, since each is told of each message.
+ */
+#define PURGE_CONSUMERS 32u
+#define SWEEP_GAP_MAX 4096u /* most sequences by which task_extend_sweep widens a task */
 #define TASK_STEPS 16u
-#define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
+#define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored size of a task, without its strings */
 #define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
 #define LISTED_BYTES (STORE_SLACK_BYTES / 2)
 #define ERASE_WAIT_NS (30 * NS_PER_S)
-#define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
-#define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
+#define BLOCKED_NS (500 * NS_PER_MS) /* retry interval for a task that a disk fault blocks */
+/* The largest request body that a task keeps for the API audit event. */
+#define REQUEST_KEPT_MAX ((size_t)256 << 10)
 
 /* ---- one slice ---- */
 
-/* The store reads each message that goes, unless all do. */
+/* Purges at most PURGE_SPAN sequences, since the store reads each removed message.  A purge of all
+ * messages reads none, and needs no limit. */
 static enum result
 purge_below(struct stream *stored, uint64_t seq, uint64_t *purged, struct err *err)
 {
@@ -75,7 +80,7 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	return (r);
 }
 
-/* What a task has worked out so far; it can go on without. */
+/* Frees a task's cursors and cached searches.  The task can continue without them. */
 static void
 drop_progress(struct task *t)
 {
@@ -88,7 +93,7 @@ drop_progress(struct task *t)
 	t->followers.listed = false;
 }
 
-/* The bytes are overwritten by a checkpoint. */
+/* Waits for the checkpoint that overwrites the erased message's bytes. */
 static enum result
 await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 {
@@ -131,14 +136,16 @@ task_limits_slice(struct js_stream *s, const struct str *subject, struct err *er
 	return (RESULT_ERROR);
 }
 
-/* Blocks that go at once name no messages, so each consumer then drops its deliveries of them. */
+/* Enforces the limits on the whole stream.  Dropping whole blocks reports no single messages, so
+ * each consumer then drops its deliveries of the removed ones. */
 static enum result
 all_limits_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	enum result r = t->followers.walk != NULL ? RESULT_OK : task_limits_slice(s, NULL, err);
 	struct js_consumer *c;
 
-	if (r == RESULT_OK && stream_is_recounting(s->stored)) /* the reply has the number of subjects */
+	/* The reply shows the number of subjects, so wait until they are counted. */
+	if (r == RESULT_OK && stream_is_recounting(s->stored))
 		return (WAIT_STREAM);
 	while (r == RESULT_OK && (c = walk_next(&t->followers.walk, &s->consumers)) != NULL) {
 		steps_take(1);
@@ -166,7 +173,8 @@ start_slice(struct js_stream *s, const struct task *t)
 	return (c == NULL || c->offline != NULL ? RESULT_OK : consumer_find_start(c));
 }
 
-/* A consumer that has gained a log has its deliveries from there. */
+/* Nothing is left to do if the consumer has become replicated: its Raft log then sets its
+ * deliveries. */
 static enum result
 reset_slice(struct js_stream *s, const struct task *t)
 {
@@ -175,7 +183,9 @@ reset_slice(struct js_stream *s, const struct task *t)
 	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) ? RESULT_OK : consumer_finish_reset(c));
 }
 
-/* The queue is not replicated, so a consumer that has lost the lead has none. */
+/*
+ * The redelivery queue is not replicated, so a consumer that has lost the lead has nothing to do.
+ */
 static enum result
 requeue_slice(struct js_stream *s, struct task *t)
 {
@@ -257,7 +267,7 @@ task_decode(struct rd *in, struct task *t, uint64_t epoch)
 	t->request.payload = rd_str32(in);
 	t->request.tail.client = rd_str32(in);
 	if (rd_u64(in) != epoch)
-		t->request.subject = STR_NONE; /* its client went with the earlier server */
+		t->request.subject = STR_NONE; /* no reply: the server has restarted since */
 	return (!in->short_);
 }
 
@@ -272,7 +282,8 @@ tasks_may_quote(struct str stored)
 	return (false);
 }
 
-/* An earlier release drops a task of a kind that it does not know. */
+/* The feature with which a stored task is labelled.  An earlier release drops tasks of unknown
+ * kinds, so those whose loss would do harm need one. */
 static enum stored_feature
 feature_of(enum task_kind kind)
 {
@@ -282,8 +293,8 @@ feature_of(enum task_kind kind)
 	case TASK_LIMITS:
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
-	case TASK_ROLL_UPS: /* 1.0.0 did not store the end of a long list either */
-	case TASK_REQUEUE: /* the deliveries time out by themselves */
+	case TASK_ROLL_UPS: /* no worse than 1.0.0, which dropped the end of a long task list */
+	case TASK_REQUEUE: /* if the task is dropped, the deliveries still time out */
 		break;
 	case TASK_START:
 	case TASK_RESET:
@@ -298,7 +309,7 @@ tasks_purge_bytes(const struct proposed_message *pm)
 	return (pm->ends_schedule.n == 0 || !pm->skipped ? 0 : TASK_BYTES + pm->ends_schedule.n);
 }
 
-/* One task of the same kind for the whole stream would do its work too. */
+/* Whether one task of the same kind for the whole stream could replace this task. */
 static bool
 has_general_form(const struct task *t)
 {
@@ -314,7 +325,8 @@ append_task(struct buf *value, const struct task *t, uint64_t epoch)
 	value->len += wr_len(&out);
 }
 
-/* Each commit stores the list anew, so the end of a long one is replaced by general forms.  Returns its features. */
+/* Each commit stores the list anew, so beyond LISTED_BYTES tasks are merged, where possible, into
+ * one of each kind for the whole stream.  Returns the tasks' stored_feature bits. */
 static unsigned
 encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
 {
@@ -365,7 +377,7 @@ tasks_store_cleanup(struct stream *stored, const struct stream_config *c, struct
 
 struct outcome {
 	const struct task *task;
-	const char *failure; /* NULL: none */
+	const char *failure; /* the error text; NULL: success */
 };
 
 static int
@@ -418,7 +430,8 @@ on_unblock(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, unblock_timer);
 
-	if (!STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) { /* a task that has begun ends first */
+	/* Let the queued tasks finish first, since one may have begun. */
+	if (!STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) {
 		timer_resume(&s->lane->background, timer, WAIT_STREAM, s->js->now);
 	} else {
 		STAILQ_CONCAT(&s->blocked_tasks, &s->tasks);
@@ -487,7 +500,9 @@ tasks_admit_removal(const struct js_stream *s)
 	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) && js_stream_is_blocked(s));
 }
 
-/* Each commit stores the whole list, so short tasks share one. */
+/*
+ * Runs as many tasks as the slice allows, since each commit has to store the whole remaining list.
+ */
 static enum result
 advance_all(struct js_stream *s)
 {
@@ -535,7 +550,8 @@ task_enqueue(struct js_stream *s, const struct task *from)
 	t->queued_at = s->js->now;
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
-	/* The limits must not evict for messages that a roll-up of the same batch removes. */
+	/* A batch's roll-up goes first, or the limits would remove messages to make room for others
+	 * that the roll-up removes anyway. */
 	if (t->overtakes || (s->batch_bytes > 0 && t->kind == TASK_PURGE))
 		STAILQ_INSERT_HEAD(&s->tasks, t, link);
 	else
@@ -547,7 +563,8 @@ task_enqueue(struct js_stream *s, const struct task *from)
 	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 }
 
-/* What one message displaces is removed in the same order on every replica, also where a part of that has to wait. */
+/* Removals by subject queue behind earlier tasks, so that every replica makes them in the same
+ * order, however its work is sliced. */
 static bool
 waits_for_earlier_task(const struct js_stream *s, const struct task *t)
 {
@@ -578,7 +595,7 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 {
 	struct err err;
 
-	/* Nearly always the first call is enough. */
+	/* Fast path: one slice nearly always finishes the work, and no task is needed. */
 	if (task_waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || task_limits_slice(s, subject, &err) != RESULT_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? filter_only(*subject) : FILTER_ALL });
@@ -666,7 +683,8 @@ removal_defers_reply(struct api_call *c)
 {
 	if (!stream_is_replicated(c->rq->stream))
 		return (task_defers_reply(c));
-	c->rq->lane = js_memory_lane(c->js); /* finished with its proposal */
+	/* The request is finished in the lane that sends its Raft proposal. */
+	c->rq->lane = js_memory_lane(c->js);
 	c->silent = true;
 	return (true);
 }
@@ -680,7 +698,9 @@ tasks_load(struct js_stream *s)
 	if (stream_get(s->stored, TASKS_KEY, &value) != RESULT_OK)
 		return;
 	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
-		/* Cuts count from the opening of the store. */
+		/*
+		 * An erasure waits for a checkpoint number, and those start anew with each process.
+		 */
 		if (t.kind == TASK_ERASE)
 			t.seq = stream_resume_erasure(s->stored, t.keep);
 		task_enqueue(s, &t);

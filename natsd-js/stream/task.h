@@ -12,19 +12,27 @@
 #include "natsd-js/stream/proposal.h"
 
 void task_purge(struct js_stream *, const struct proposed_purge *);
-void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
+/* task_enforce_limits - removes messages beyond the stream's limits.  A NULL subject checks all
+ * subjects. */
+void task_enforce_limits(struct js_stream *, const struct str *subject);
 void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
 void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
-/* task_covers_message - true: it is of an atomic batch, and tasks will read from it which purges and limits it causes. */
+/* task_covers_message - true: the message is part of an atomic batch whose roll-ups and limits are
+ * left to tasks, so the caller must not apply them. */
 bool task_covers_message(struct js_stream *, uint64_t seq);
 
-/* task_sweep_later - of one message.  Nothing is done at once, because the caller may be unable to pause.
- * task_extend_sweep - true: the newest task is a sweep that ended near the message, and now includes it. */
+/*
+ * A sweep removes the messages that no consumer needs any more.
+ * task_sweep_later - queues a sweep of one message.  Nothing is done at once, because the caller
+ *	may be unable to pause.
+ * task_extend_sweep - true: the newest task is a sweep that ended near `seq`, and now includes it.
+ */
 void task_sweep_later(struct js_stream *, uint64_t seq);
 bool task_extend_sweep(struct js_stream *, uint64_t seq);
 
-/* task_find_start - of a new consumer, while its stream does not change. */
+/* task_find_start - searches for a new consumer's first message, and keeps the stream unchanged
+ * meanwhile. */
 void task_find_start(struct js_consumer *);
 
 /* task_finish_reset - drops the consumer's deliveries; it makes no new ones meanwhile. */
@@ -37,21 +45,23 @@ void task_requeue(struct js_consumer *);
  * replies to the request when it ends. */
 bool task_defers_reply(struct api_call *);
 
-/* removal_defers_reply - the same, or the replicated log has taken the proposal, and replies. */
+/* removal_defers_reply - as task_defers_reply, but always true for a replicated stream, which
+ * replies when its Raft log has applied the removal. */
 bool removal_defers_reply(struct api_call *);
 
-/* tasks_admit_removal - the stream is not busy, or only with tasks that are blocked.
- * Reads, a purge without a filter and its deletion overtake those. */
+/* tasks_admit_removal - whether the stream is idle, or busy only with tasks that a disk fault
+ * blocks.  Reads, an unfiltered purge and the stream's deletion may overtake such tasks. */
 bool tasks_admit_removal(const struct js_stream *);
 
 /*
- * A task that fails by a fault of the disk is *blocked*, and is tried again twice a second (task_blocked.c).
- * removal_may_succeed_later - the error of a removal is such a fault.
- * disk_retry_soon - has WAIT_READ signalled soon: nothing tells when such a fault ends.
+ * A task that fails by a disk fault is *blocked*, and is retried twice a second (task_blocked.c).
+ * removal_may_succeed_later - whether a removal's error is such a fault.
+ * disk_retry_soon - schedules a WAIT_READ signal, since no event marks the end of such a fault.
  * removal_await_disk - does that, and returns WAIT_READ.
- * tasks_block_subject - a message on that subject has to be refused meanwhile.
- * tasks_block_limits - nothing may expire or be deleted meanwhile, or a displaced message would stay in its place.
- * tasks_block_message - the stored message may be one that should be gone.
+ * tasks_block_subject - whether a blocked task forbids new messages on this subject.
+ * tasks_block_limits - whether one forbids expiry and deletion, which would let a message stay that
+ *	the limits have already displaced.
+ * tasks_block_message - whether a blocked task may have to remove this stored message.
  */
 #define TASKS_BLOCKED_TEXT "older messages cannot be removed until the stream's files work again"
 bool removal_may_succeed_later(const struct js_stream *, const struct err *);
@@ -61,15 +71,20 @@ bool tasks_block_subject(const struct js_stream *, struct str subject);
 bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
-/* tasks_purge_bytes - what a message that ends a schedule, but is not stored itself, may add to the stored list.  Those of
- * one commit must stay within TASKS_PURGE_BYTES_MAX. */
+/*
+ * tasks_purge_bytes - the bytes that a message adds to the stored task list if it cancels a
+ * schedule but is not stored itself.  Their sum in one commit must stay within
+ * TASKS_PURGE_BYTES_MAX.
+ */
 #define TASKS_PURGE_BYTES_MAX ((size_t)STORE_SLACK_BYTES)
 size_t tasks_purge_bytes(const struct proposed_message *);
 
-/* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
+/* tasks_store_cleanup - stores tasks that make a restored or imported stream apply its limits and
+ * retention when it is loaded. */
 enum result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
 
-/* tasks_may_quote - a stored list has a filter, or a request other than that of an erasure. */
+/* tasks_may_quote - whether a stored task list may contain bytes of a message, such as its subject
+ * in a filter or request.  Erasing the message has to destroy those too. */
 bool tasks_may_quote(struct str stored);
 
 void tasks_load(struct js_stream *);

@@ -50,10 +50,11 @@ verdict_on_store(const struct js_stream *s)
 		v = judge_reading(s);
 	if (v.state == FITNESS_FIT)
 		v = verdict_on_writing(s);
-	/* Gets fail until the removal is tried again, also if the disk has recovered. */
+	/* Gets fail until the blocked removal is retried, even if the disk has recovered. */
 	if (v.state == FITNESS_FIT && !STAILQ_EMPTY(&s->blocked_tasks))
 		v = verdict_of(FITNESS_UNREADABLE, "a removal waits for the disk");
-	/* Nothing can repair the only copy, so an old loss must not keep its server from becoming healthy. */
+	/* Only losses found since the start count here.  Nothing can repair an unreplicated stream,
+	 * so an old loss must not keep its server unhealthy. */
 	if (v.state == FITNESS_FIT && stream_lost_recently(s->stored) > 0)
 		v = verdict_of(FITNESS_DAMAGED, "it has lost messages");
 	return (v);
