@@ -14,19 +14,19 @@
 #define END FILE_NAMED(NULL)
 #define META_FILES                                                                                 \
 	FILE_NAMED("meta.inf"), FILE_NAMED("meta.sum"), FILE_NAMED("meta.key"),                    \
-	FILE_NAMED("meta.*.new") /* an interrupted update */
+	FILE_NAMED("meta.*.new") /* left by an interrupted update */
 
-/* Names with .tmp, and blocks with .new, were being written; the files without the suffix count. */
+/* Files named *.tmp, and blocks named *.new, are unfinished writes, which the import ignores. */
 static const struct import_known in_consumer[] = { META_FILES, FILE_NAMED("o.dat"), FILE_NAMED("*.tmp"), END };
 static const struct import_known in_consumers[] = { { "*", in_consumer, false }, END };
 
 static const struct import_known in_messages[] = {
 	FILE_NAMED("[1-9]*.blk"), FILE_NAMED("[1-9]*.key"),
-	FILE_NAMED("[1-9]*.idx"), /* deletions, until 2.9 */
-	FILE_NAMED("index.db"),	  /* deletions, since 2.10 */
+	FILE_NAMED("[1-9]*.idx"), /* lists deleted messages, until nats-server 2.9 */
+	FILE_NAMED("index.db"),	  /* lists deleted messages, since nats-server 2.10 */
 	FILE_NAMED("sched.db"),
 	FILE_NAMED("[1-9]*.fss"), /* not read: subjects, which the messages have too */
-	FILE_NAMED("thw.db"),	  /* not read: expiry times, likewise */
+	FILE_NAMED("thw.db"),	  /* not read: expiry times, which the messages have too */
 	FILE_NAMED("[1-9]*.new"), FILE_NAMED("*.tmp"),
 	END,
 };
@@ -36,7 +36,7 @@ static const struct import_known in_messages[] = {
 	META_FILES, FILE_NAMED("sources.db"), FILE_NAMED("*.tmp"),                                 \
 	{ "msgs", in_messages, false },                                                            \
 	{ "__new_msgs__", in_messages, false }, /* what an interrupted purge leaves */             \
-	{ "__msgs__", in_messages, true },	/* what it removes */                              \
+	{ "__msgs__", in_messages, true },	/* purged messages */                              \
 	{ "obs", in_consumers, false }
 
 static const struct import_known in_store[] = { STORE_FILES, END };
@@ -44,7 +44,7 @@ static const struct import_known in_stores[] = { { "*", in_store, false }, END }
 
 static const struct import_known in_stream[] = {
 	STORE_FILES,
-	{ "batches", in_stores, true }, /* each is reported */
+	{ "batches", in_stores, true }, /* unfinished batches, reported as left out */
 	END,
 };
 
@@ -61,8 +61,8 @@ static const struct import_known in_log[] = {
 static const struct import_known in_logs[] = { { "*", in_log, false }, END };
 
 const struct import_known import_account_files[] = {
-	{ "streams", in_streams, true },      /* each is checked when it is imported */
-	{ "templates", in_stores, true },     /* each is reported */
+	{ "streams", in_streams, true },      /* each stream is checked at its import */
+	{ "templates", in_stores, true },     /* each template is reported as left out */
 	{ "_js_", in_logs, true },	      /* not read: the Raft logs of a cluster */
 	{ "__snapshots__", in_stores, true }, /* not read: restores that were under way */
 	END,
@@ -78,7 +78,7 @@ import_find(const struct import_known *table, const char *name)
 
 struct check {
 	const struct import_known *table;
-	size_t top_bytes; /* of the path that messages leave out */
+	size_t top_bytes; /* length of the path prefix that error messages omit */
 };
 
 static int

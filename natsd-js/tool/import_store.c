@@ -18,7 +18,7 @@
 #define FINISHED "natsd"
 #define WRITE_CACHE (32u << 20)
 
-/* Clients chose the names, so control characters do not reach the terminal. */
+/* Clients chose the names in the line, so control characters are replaced before it is printed. */
 static void
 print_line(char *line)
 {
@@ -53,7 +53,7 @@ import_tell(const char *fmt, ...)
 	print_line(line);
 }
 
-/* The mark is made at once, since a run that continues this one does not read the stream again. */
+/* The marker file is created at once, since a resumed import does not read this stream again. */
 void
 import_leave_out(struct import *im, const char *what)
 {
@@ -235,7 +235,7 @@ publish(const struct foreign_origin *origin, struct err *err)
 	return (result);
 }
 
-/* ---- the whole ---- */
+/* ---- running the import ---- */
 
 static int
 check_unchanged(const char *source, const struct foreign_store *before, struct err *err)
@@ -250,7 +250,8 @@ check_unchanged(const char *source, const struct foreign_store *before, struct e
 	return (0);
 }
 
-/* In place the name is relative, so that the volume can be mounted elsewhere. */
+/* If the source lies within the new store_dir, its path is recorded as relative, so that the volume
+ * can be mounted elsewhere. */
 static void
 name_source(struct foreign_origin *origin, const char *source, const char *into)
 {

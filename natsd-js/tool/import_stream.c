@@ -20,10 +20,10 @@
 
 struct source {
 	struct import *im;
-	struct buf file; /* the one read last */
+	struct buf file; /* contents of the file read last */
 	struct decrypt_key key;
 	struct stream_config *config;
-	bool replicated; /* before the import */
+	bool replicated; /* nats-server kept the stream with several replicas */
 	struct loader loader;
 	struct blocks blocks;
 	struct mono reported;
@@ -57,7 +57,8 @@ read_file(struct source *s, const char *folder, const char *name, struct err *er
 	return (n < 0 ? -1 : 0);
 }
 
-/* suffix: what follows the stream's name in the name of the key's owner. */
+/* Decrypts a key file, if there is one.  nats-server binds it to account + stream + `suffix`, where
+ * the suffix names a consumer or block. */
 static int
 read_key(struct source *s, const char *folder, const char *name, const char *suffix,
     struct decrypt_key *key, struct err *err)
@@ -75,7 +76,8 @@ read_key(struct source *s, const char *folder, const char *name, const char *suf
 	return (err_set(err, "it is encrypted, and no key given with -k opens %s", name));
 }
 
-/* Which of meta.inf and, after an interrupted update, meta.inf.new has the checksum. */
+/* Returns the name of the file that matches meta.sum: meta.inf or, after an interrupted update,
+ * meta.inf.new.  NULL on an error. */
 static const char *
 find_meta(struct source *s, const char *folder, const char *consumer, struct err *err)
 {
@@ -112,7 +114,9 @@ read_sealed(struct source *s, const char *folder, const char *name, const struct
 	return (0);
 }
 
-/* Of the stream (consumer is empty) or of a consumer: its key, and its JSON in s->file. */
+/*
+ * Reads a consumer's key, and its JSON metadata into s->file; the stream's if `consumer` is empty.
+ */
 static int
 read_meta(struct source *s, const char *folder, const char *consumer, struct decrypt_key *key,
     struct err *err)
@@ -221,7 +225,7 @@ track_block(void *arg, const char *folder, const char *name, struct err *err)
 	return (0);
 }
 
-/* nats-server does without a file that a kill has left empty, too. */
+/* A missing or empty file is ignored, as in nats-server, where a kill can leave it empty. */
 static int
 load_progress(struct source *s, const char *folder, const char *name,
     int (*take)(struct saved_progress *, struct str file, struct err *), struct err *err)
@@ -253,7 +257,7 @@ load_messages(struct source *s, const char *folder, struct err *err)
 
 /* ---- consumers and batches ---- */
 
-/* The floor lies just below the first delivery that awaits its acknowledgement. */
+/* Moves the ack floor to just below the first delivery that awaits its acknowledgement. */
 static void
 raise_floor(struct saved_state *state)
 {
@@ -324,7 +328,8 @@ visit_consumer(void *arg, const char *folder, const char *name, struct err *err)
 	return (0);
 }
 
-/* Of a stream that is left to the peers: they do not have the state of a consumer with one replica. */
+/* For a stream that other servers will supply: reports a durable consumer with one replica as left
+ * out, since they do not have its state. */
 static int
 visit_replicated_consumer(void *arg, const char *folder, const char *name, struct err *err)
 {
@@ -370,7 +375,7 @@ load_config(struct source *s, const char *folder, struct err *err)
 		return (err_set(err, "meta.inf: %s", why.text));
 	s->replicated = s->config->num_replicas > 1;
 	s->config->num_replicas = 1;
-	/* Old releases stored these for a mirror; later ones drop them at their start. */
+	/* Old nats-servers stored these settings for a mirror; later ones drop them at startup. */
 	if (s->config->mirror != NULL) {
 		s->config->duplicate_window = 0;
 		s->config->subjects.n = 0;

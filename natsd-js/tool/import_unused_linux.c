@@ -18,7 +18,7 @@
 #define COMMAND_MAX 16384u
 
 struct search {
-	const char *source; /* without symbolic links */
+	const char *source; /* nats-server's directory, with symbolic links resolved */
 	char process[PATH_MAX]; /* /proc/<pid> */
 	bool found;
 };
@@ -39,9 +39,9 @@ visit_descriptor(void *arg, const char *folder, const char *name, struct err *er
 		return (0);
 	target[n] = '\0';
 	if (str_starts(str_of(target + prefix), STR("/" STORE_HOME_NAME "/")))
-		return (0); /* natsd's own */
-	/* The mode of the link tells a writer from, say, a backup.  In another container the same
-	 * path is another file. */
+		return (0); /* a file of natsd's own store */
+	/* The link's mode shows whether the file is open for writing, and not just by a backup.
+	 * Inodes are compared, since in another container the same path is another file. */
 	s->found |= lstat(path, &link) == 0 && (link.st_mode & S_IWUSR) != 0 &&
 	    stat(path, &link) == 0 && stat(target, &here) == 0 && link.st_dev == here.st_dev &&
 	    link.st_ino == here.st_ino;
@@ -50,7 +50,8 @@ visit_descriptor(void *arg, const char *folder, const char *name, struct err *er
 
 /* ---- flags and configuration ---- */
 
-/* natsd also answers to the name nats-server, but through a link, and it leaves the source alone. */
+/* Checks whether the process is a nats-server configured for the source.  natsd can be started
+ * through a link of that name, but /proc/<pid>/exe then shows its real name. */
 static void
 try_command(struct search *s)
 {

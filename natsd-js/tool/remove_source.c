@@ -23,11 +23,12 @@
 #define BEGUN_NAME FOREIGN_ORIGIN_NAME ".removing"
 
 struct cleanup {
-	char source[PATH_MAX]; /* without symbolic links */
+	char source[PATH_MAX]; /* nats-server's directory, with symbolic links resolved */
 	struct store_home home;
-	char origin[PATH_MAX], begun[PATH_MAX]; /* in the home */
-	bool removes;				/* false: the walk only checks */
-	bool continues;				/* an interrupted run, of a switch at this time: */
+	/* Paths of the file that records the import's source: before removal begins, and after. */
+	char origin[PATH_MAX], begun[PATH_MAX];
+	bool removes;				/* false: a dry run that only checks the files */
+	bool continues; /* this run resumes an interrupted one; natsd took over at switched_at */
 	struct timespec switched_at;
 	unsigned long files;
 };
@@ -35,7 +36,7 @@ struct cleanup {
 struct folder {
 	int fd;
 	const char *path;
-	const struct import_known *table; /* NULL: it is the source itself */
+	const struct import_known *table; /* the names allowed here; NULL in the top folder */
 };
 
 /* ---- the walk, which follows no link ---- */
@@ -86,7 +87,9 @@ visit_folder(struct cleanup *c, int parent, const char *name, struct folder f, s
 	return (result);
 }
 
-/* What is not an account, natsd's store for example, is none of nats-server's. */
+/*
+ * Only account folders belong to nats-server.  Anything else, such as natsd's store, is left alone.
+ */
 static bool
 is_account(const char *path)
 {
@@ -154,9 +157,9 @@ walk_source(struct cleanup *c, struct err *err)
 	return (result);
 }
 
-/* ---- whether natsd has all of it ---- */
+/* ---- checking that natsd has all the data ---- */
 
-/* 1: natsd's store has that file; 0; -1. */
+/* Returns 1 if natsd's store has a file of this name, 0 if not, and -1 on an error. */
 static int
 store_has(const struct cleanup *c, const char *name, struct err *err)
 {
@@ -186,7 +189,7 @@ check_complete(const struct cleanup *c, const struct foreign_origin *origin, str
 	return (0);
 }
 
-/* An earlier run has passed the checks for this source, and was interrupted. */
+/* Whether an earlier run passed the checks for this source, and was then interrupted. */
 static bool
 find_begun(struct cleanup *c, const char *into)
 {
@@ -226,7 +229,7 @@ check_taken_over(struct cleanup *c, const char *into, struct err *err)
 	return (check_complete(c, &origin, err));
 }
 
-/* ---- the whole ---- */
+/* ---- running the removal ---- */
 
 static int
 begin(const struct cleanup *c, struct err *err)
@@ -267,7 +270,7 @@ remove_all(struct cleanup *c, const struct import_request *rq, struct err *err)
 	c->removes = true;
 	if (walk_source(c, err) != 0)
 		return (-1);
-	(void)rmdir(named); /* only if it is an empty folder, and no link or mount point */
+	(void)rmdir(named); /* succeeds only for an empty folder that is no link or mount point */
 	(void)unlink(c->begun);
 	return (0);
 }
