@@ -11,151 +11,174 @@
 #include "natsd-js/store/block/contents.h"
 #include "natsd-js/store/core/stream.h"
 
-#define BLOCK_GAP_MAX 1024u  /* sequences without message that a block may hold in a row */
-#define BLOCK_STEP CONTENTS_STEP /* messages between two known offsets */
-#define BLOCK_CONTENTS_LEAST 2048u /* bytes; a smaller one is looked through as fast */
+#define BLOCK_GAP_MAX 1024u  /* most consecutive sequences without a message within one block */
+#define BLOCK_STEP CONTENTS_STEP /* sequences between two entries of a block's offset table */
+/* A block of fewer bytes gets no table of contents, since scanning it is as fast. */
+#define BLOCK_CONTENTS_LEAST 2048u
 #define BLOCK_NUMBERS_MAX (1u << 26)
-#define INDEX_NONE UINT32_MAX /* no number of a block */
+#define INDEX_NONE UINT32_MAX /* "not found", for a message's number within its block */
 
-/* A large record behind the part of its block that is known to be in the file: its bytes are there
- * already, or go there by themselves. */
+/* A large record that is written straight to its block file, and not by a checkpoint.  It lies
+ * beyond the block's `synced` offset. */
 struct extent {
 	uint32_t at, bytes;
-	struct large *large; /* has its bytes; NULL: the file has them */
+	struct large *large; /* holds the record's bytes; NULL: they are in the file */
 	bool unwritten;	     /* the write has failed, so the extent owns `large` until its block is rewritten */
 };
 
 enum block_file {
 	BLOCK_FILE_MADE,
-	BLOCK_FILE_NONE,  /* the next checkpoint makes it */
-	BLOCK_FILE_STALE, /* the same, in the place of one that an unfinished checkpoint left */
+	BLOCK_FILE_NONE,  /* no file yet; the next checkpoint creates it */
+	BLOCK_FILE_STALE, /* the next checkpoint replaces a file left by an unfinished one */
 };
 
 enum block_detail {
-	BLOCK_SUMMARY,	    /* only what the state file says */
+	BLOCK_SUMMARY,	    /* only the totals from the stream's state file are loaded */
 	BLOCK_DEAD_KNOWN,   /* `dead` is complete; `steps` has only the messages appended since opening */
 	BLOCK_PLACES_KNOWN, /* `steps` is complete, too */
 };
 
 enum block_hashes {
 	HASHES_UNTRIED,
-	HASHES_FAILED,	/* no room for them, or the block could not be read */
-	HASHES_PARTIAL, /* those of damaged records are missing */
+	HASHES_FAILED,	/* no memory for the subject hashes, or the block could not be read */
+	HASHES_PARTIAL, /* the subject hashes of damaged records are missing */
 	HASHES_WHOLE,
 };
 
 /*
- * A block: a span of sequences, each of them a message or dead.  Its bytes are, in this order, in
- * the file, on their way there, and waiting; but for large records, which go there by themselves.
+ * A block: one file with a span of sequences, each either a live message or dead (removed or
+ * unused).  A message's "number" is its sequence minus `first`.  The block's first bytes are in the
+ * file, the next are being written by a checkpoint, and the rest wait in memory.  Large records are
+ * the exception: they are written straight to the file.
  */
 struct block {
 	struct stream *stream;
 	uint32_t number;
 	enum block_file file;
-	uint64_t first, last; /* its span; last = first - 1: empty */
+	uint64_t first, last; /* its span of sequences; empty if last == first - 1 */
 	int64_t last_time;
-	uint64_t bytes;	     /* of the live messages, as nats-server counts */
-	uint32_t live, head; /* live messages; numbers below head are dead */
-	uint32_t omitted;    /* dead numbers that a rewrite has left out; not stored */
+	uint64_t bytes;	     /* size of the live messages, as nats-server counts it */
+	uint32_t live, head; /* count of live messages; all before sequence first + head are dead */
+	uint32_t omitted;    /* removed messages that a rewrite left out of the file; not stored */
 	bool sealed;	     /* nothing is appended any more */
 	bool broken;	     /* a write or sync of its file failed: it is never written again */
-	bool changed;	     /* since the state file was written */
+	bool changed;	     /* changed since the stream's state file was written */
 	bool unreadable;     /* a read of its file has failed, and no retry has succeeded since */
-	bool has_strays;     /* its file has messages that no state names, so it is set aside in the end */
+	/* The file has messages that the stream's state does not cover, so in the end it is set
+	 * aside instead of deleted. */
+	bool has_strays;
 
-	/* Its bytes. */
-	uint32_t synced, cut, len; /* in the file; with those of the running job; all */
-	uint32_t link;		   /* of the last record */
-	uint32_t again;		   /* where its last tombstones stand a second time */
-	const uint8_t *flight;	   /* [synced, cut): the job's */
-	struct buf kept;	   /* the same, when the job has failed */
-	struct buf tail;	   /* [cut, len) */
-	struct extent *extents;	   /* large records in [synced, len), which are in none of these */
+	/* End offsets: of the bytes in the file, of those that the running checkpoint writes, and
+	 * of all. */
+	uint32_t synced, cut, len;
+	uint32_t link;		   /* checksum of the last record, which the next record repeats */
+	uint32_t again;		   /* offset of the second copy of the latest removal records */
+	const uint8_t *flight;	   /* bytes [synced, cut), owned by the running checkpoint */
+	struct buf kept;	   /* holds bytes [synced, cut) after that checkpoint has failed */
+	struct buf tail;	   /* bytes [cut, len), which wait for the next checkpoint */
+	struct extent *extents;	   /* large records in [synced, len); the buffers above omit them */
 	uint32_t extent_count, extent_room;
 
 	/* Which messages live, and where. */
 	enum block_detail detail;
 	uint32_t dead_words;
-	uint64_t *dead;	     /* a bit for each number; NULL: none */
-	struct seqset fresh; /* dead numbers that the file does not know yet */
-	uint32_t *steps;     /* offset of the first message of each BLOCK_STEP numbers; 0: none */
+	uint64_t *dead;	     /* bitmap of removed messages, by seq - first; NULL: none */
+	struct seqset fresh; /* removals, as seq - first, that are not written to the file yet */
+	uint32_t *steps;     /* offset of the first message in each BLOCK_STEP sequences; 0: none */
 	uint32_t steps_room;
-	uint32_t sought; /* messages that were found without the steps */
-	bool used;	 /* its detail was, since store_known_trim() last looked */
+	uint32_t sought; /* reads served without loading `steps` */
+	bool used;	 /* accessed since the last store_known_trim(), which then spares it */
 
-	/* Their subjects. */
+	/* Tables for finding messages by subject. */
 	bool searched;		   /* its hashes are in the cache of searched blocks */
-	uint32_t contents_at;	   /* offset in the file; 0: it has none */
+	uint32_t contents_at;	   /* file offset of the table of contents; 0: there is none */
 	struct contents *contents; /* NULL: not read yet */
 	enum block_hashes hashed;
 	uint32_t hashes_room;
 	uint64_t *hashes;      /* subject_tag() of each message */
-	struct chains *chains; /* of the hashes; NULL: not built */
+	struct chains *chains; /* lookup table over `hashes`; NULL: not built */
 	TAILQ_ENTRY(block) search_link;
 
-	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
-	int64_t expires;  /* no message of it expires by its TTL before; 0: none has one */
-	struct heap deadlines; /* expiry times by number, once the first is due; removed messages stay until they reach the top */
-	bool never; /* some messages are exempt from the limit of age */
+	int64_t scrubbed; /* wall time of the last scan for damage; 0: none since opening */
+	int64_t expires;  /* no message's TTL ends before this time; 0: no message has a TTL */
+	/* The messages' TTL expiry times, loaded once the first is due.  Entries of removed
+	 * messages stay until they reach the top. */
+	struct heap deadlines;
+	bool never; /* some messages never expire, not even by max_age */
 
-	bool ghost;	       /* removed, but still pinned; it counts for nothing */
-	uint32_t pins, copies; /* snapshots that need it; those with a copy of `dead` */
+	bool ghost;	       /* removed from the stream, and kept only for a running snapshot */
+	uint32_t pins, copies; /* snapshots that need the block; how many of them copied `dead` */
 	struct block *next_ghost;
 };
 
-struct erasure { /* a record whose place in its file is overwritten by the next job */
+struct erasure { /* a record that the next checkpoint overwrites in block file `number` */
 	uint32_t number, at, bytes, link;
 };
 
-struct gone_block { /* its file goes with the next job */
+struct gone_block { /* a removed block, whose file the next checkpoint deletes */
 	uint32_t number;
-	bool keep; /* under another name: it has damage */
-	bool emptied; /* its messages were removed, not moved: only the journal has to know first */
-	bool there; /* opening: its file was found */
-	bool held;  /* a snapshot needs it, still */
-	bool said;  /* while it is held: the state file knows */
+	bool keep; /* the file is damaged, so it is renamed instead of deleted */
+	/* Its messages were removed, not moved, so the file may go once the journal has the
+	 * removal. */
+	bool emptied;
+	bool there; /* while the store opens: the file was found */
+	bool held;  /* a running snapshot still needs the file */
+	bool said;  /* with `held`: the state file already records the removal */
 };
 
-struct inflow { /* of a stream's messages into one commit (large.h) */
-	uint64_t ticket, bytes, heads; /* those that its bundles would need in the journal */
-	uint64_t surplus; /* bytes of earlier commits beyond those that kept it busy */
-	bool admitted;	  /* it counts in awaited_streams */
+/* Measures what a stream appends in one commit.  A busy stream writes its messages straight to
+ * their block, in "bundles" of adjacent records (large.h). */
+struct inflow {
+	/* The commit's submit number, the bytes appended in it, and the journal records that
+	 * bundles of them would need. */
+	uint64_t ticket, bytes, heads;
+	/* Credit from earlier commits: their bytes beyond the threshold for INFLOW_BUSY. */
+	uint64_t surplus;
+	bool admitted;	  /* the stream is counted in block_cache.awaited_streams */
 	bool awaited;	  /* the publisher of the last message waits for the commit */
-	bool in_series;	  /* the next message needs no head of its own, if another log has it */
-	enum { INFLOW_QUIET, INFLOW_BUSY, INFLOW_SMALL } pace; /* only a busy one is written in bundles */
+	/*
+	 * The next message can share the previous one's journal record, if a Raft log has it too.
+	 */
+	bool in_series;
+	/* Only with INFLOW_BUSY are messages written in bundles. */
+	enum { INFLOW_QUIET, INFLOW_BUSY, INFLOW_SMALL } pace;
 };
 
-struct losses { /* of one stream */
+struct losses { /* the messages of one stream that disk damage has destroyed */
 	struct seqset seqs;
 	struct lost_subject {
 		uint64_t seq;
 		uint32_t hash;
-	} *hashed; /* the subjects of some of them */
+	} *hashed; /* subject hashes of some of the lost messages */
 	uint32_t hashed_count;
 	enum loss_outlook outlook;
-	bool is_recent; /* one was found since the store was opened */
+	bool is_recent; /* a loss was found since the store was opened */
 };
 
-struct block_list { /* of one stream */
-	struct block **list; /* by sequence */
+struct block_list { /* the blocks of one stream */
+	struct block **list; /* ordered by sequence */
 	uint32_t count, room;
-	uint32_t hint;	      /* where the last message was loaded; may be outdated */
-	uint32_t last_number; /* numbers are never used again */
+	uint32_t hint;	      /* index in `list` of the block read last; may be outdated */
+	uint32_t last_number; /* highest block number so far; numbers are never reused */
 	struct gone_block *gone;
 	uint32_t gone_count, gone_room;
 	struct seqset replayed; /* numbers of the files from which the replay has taken payloads */
 	struct erasure *erasures;
 	uint32_t erasure_count, erasure_room;
-	struct seqset removed;	     /* used, gone, and in the span of no block */
-	struct seqset removed_fresh; /* of these: not in the state file yet */
+	struct seqset removed;	     /* sequences of removed messages that lie in no block's span */
+	struct seqset removed_fresh; /* the part of `removed` that the state file lacks */
 	struct losses losses;
 	uint64_t cut_seq;	     /* the last sequence before a truncation since opening; 0: none */
-	int64_t read_at;	     /* time of the last message when a file was last read; 0: none was */
-	struct pins *pins;	     /* of running snapshots */
+	/*
+	 * The newest message's timestamp at the moment a block file was last read; 0: no read yet.
+	 */
+	int64_t read_at;
+	struct pins *pins;	     /* the blocks that running snapshots need */
 	struct block *ghosts;
 	struct inflow inflow;
-	bool lost_removals, passes_losses; /* see store.h */
-	char read_error[120]; /* of one of its unreadable blocks; empty: it has none */
+	/* See stream_lost_removals and stream_pass_losses in store.h. */
+	bool lost_removals, passes_losses;
+	char read_error[120]; /* the error of an unreadable block; empty: all are readable */
 };
 
 /* Large buffers that nobody uses at the moment (tail.c). */
@@ -164,39 +187,45 @@ struct spares {
 	struct buf list[STORE_SPARES];
 	unsigned count;
 	size_t bytes;
-	bool used; /* one was, since it was looked at */
+	bool used; /* a spare buffer was used since looked_at */
 	struct mono looked_at;
 };
 
 struct read_retry { /* the pass over the streams with unreadable blocks */
 	bool wanted;
-	struct mono at; /* of the next one */
-	uint64_t uid;	/* where the running one goes on; 0: none runs */
+	struct mono at; /* when the next pass begins */
+	uint64_t uid;	/* the stream at which the running pass continues; 0: none runs */
 };
 
-struct block_cache { /* of one owner */
-	uint64_t tail_bytes; /* in all blocks, waiting or on their way */
+struct block_cache { /* block state that all streams of one struct store share */
+	uint64_t tail_bytes; /* the write cache: bytes that checkpoints have yet to write */
 	struct spares spares;
-	size_t hashes_bytes;	      /* of the blocks that are not in `searched` */
-	TAILQ_HEAD(, block) searched; /* the most recent first */
+	size_t hashes_bytes; /* memory for the subject hashes of blocks not in `searched` */
+	TAILQ_HEAD(, block) searched; /* blocks with cached hashes, last searched first */
 	unsigned knowings;	      /* blocks whose detail was loaded since store_known_trim() last looked */
-	uint64_t deadlines;	      /* in the heaps of all blocks */
+	uint64_t deadlines;	      /* entries in the `deadlines` heaps of all blocks */
 	struct block_reads *reads; /* Only read.c knows the open files and the bytes read last. */
 	struct contents_page pages[4];
 	struct read_retry retry;
 
-	struct larges *larges;			/* the sync thread's */
-	struct large *large_first, *large_last; /* on their way */
-	uint64_t large_bytes, bundled_bytes;	/* of them; of the bundles among them */
-	_Atomic uint64_t all_large_bytes;	/* The first owner has the sum of all owners. */
-	uint64_t large_heads;			/* bytes of all large records since the last cut */
-	uint64_t awaited_ticket;		/* of the last commit in which a publisher waits for a busy stream */
-	unsigned awaited_streams;		/* so many have bundles in it */
-	uint64_t bundles_from;			/* the first ticket that may have bundles again */
-	/* Series are written only once the store's format says so (recovery/format.c). */
+	struct larges *larges; /* the sync thread's state for writing large records */
+	struct large *large_first, *large_last; /* queue of large records being written */
+	/* Bytes in the queue of large records; the part that is bundles of several messages. */
+	uint64_t large_bytes, bundled_bytes;
+	/* In the directory's first struct store only: large_bytes summed over all of them. */
+	_Atomic uint64_t all_large_bytes;
+	uint64_t large_heads; /* bytes of all large records since the last checkpoint began */
+	/* Submit number of the last commit for which a publisher to a busy stream waits. */
+	uint64_t awaited_ticket;
+	/* Streams that write bundles (large.h) in commit awaited_ticket. */
+	unsigned awaited_streams;
+	uint64_t bundles_from; /* no commit with a lower submit number may use bundles (large.h) */
+	/* A series is one journal record for several messages.  Earlier releases cannot read it, so
+	 * the store's format is raised first (recovery/format.c). */
 	enum { SERIES_UNWANTED, SERIES_WANTED, SERIES_REQUESTED, SERIES_ALLOWED } series;
 
-	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */
+	/* Called for a damaged message, so that the stream's subjects are counted again. */
+	void (*on_loss)(struct stream *, uint64_t seq);
 };
 
 static inline bool
@@ -218,46 +247,64 @@ block_is_placed(const struct block *b)
 }
 
 /* block.c: blocks in memory */
-struct block *block_new(struct stream *, uint64_t first_seq); /* the stream's last; NULL */
-struct block *block_alone(struct stream *, uint64_t first_seq); /* in no list; NULL */
+/* block_new - seals the stream's last block, and appends an empty one.  NULL: no memory. */
+struct block *block_new(struct stream *, uint64_t first_seq);
+/* block_alone - a new block that is not in the stream's list.  NULL: no memory. */
+struct block *block_alone(struct stream *, uint64_t first_seq);
 void block_free(struct store *, struct block *);
-uint32_t block_find_index(const struct stream *, uint64_t seq); /* the first with a seq >= it */
-struct block *block_find(const struct stream *, uint64_t seq);	/* whose span has it; NULL */
-bool block_has_file(const struct block *); /* or will have one, with the job on its way */
-/* block_reserve - number and all below may be put or killed without memory.  -1: none. */
+/* block_find_index - the list index of the first block that ends at or after `seq`. */
+uint32_t block_find_index(const struct stream *, uint64_t seq);
+/* block_find - the block whose span contains `seq`, or NULL. */
+struct block *block_find(const struct stream *, uint64_t seq);
+bool block_has_file(const struct block *); /* also true if the running checkpoint creates it */
+/* block_reserve - allocates so that messages up to sequence first + number can be added or removed
+ * without failing.  -1: no memory. */
 int block_reserve(struct block *, uint32_t number);
-/* block_fit_steps, block_fit_dead - the empty table for exactly the span of a block that is being loaded, and
- * has none yet.  Growing one would round its size up, to as much as twice that.  -1: no memory. */
+/* block_fit_steps, block_fit_dead - allocate `steps` or `dead` in the exact size, for a block that
+ * is being loaded.  Growing them instead could take twice the memory.  -1: no memory. */
 int block_fit_steps(struct block *);
 int block_fit_dead(struct block *);
-/* block_mark_compact - it was written without its dead messages. */
+/* block_mark_compact - records that the block was rewritten without its removed messages. */
 void block_mark_compact(struct block *);
 
-/* block_pass_over - the sequences between the block's last one and `seq` are dead.  -1: no memory.
+/*
+ * block_pass_over - marks the sequences between the block's last one and `seq` as unused.  -1: no
+ *	memory.
  * block_prepare - does that, and makes room for block_put.
- * block_put - counts the message at this offset, with the hash of its subject, as the block's last one. */
+ * block_put - counts the message at this offset, with its subject's hash, as the block's last one.
+ */
 int block_pass_over(struct block *, uint64_t seq);
 int block_prepare(struct block *, uint64_t seq);
 void block_put(struct block *, const struct record *, uint32_t offset, uint64_t hash, uint64_t bytes);
-/* block_seal - the block takes no more messages.  block_break - its file is never written again.  NULL is fine.
- * block_recounted - a recount has found so many live bytes.  block_scrubbed - the scrub has read all of it. */
+/*
+ * block_seal - the block takes no more messages.  Accepts NULL.
+ * block_break - the block's file is never written again.  Accepts NULL.
+ * block_recounted - sets the size of the live messages, after they were counted anew.
+ * block_scrubbed - records that the background scan for damage has read the whole block.
+ */
 void block_seal(struct block *);
 void block_break(struct block *);
 void block_recounted(struct block *, uint64_t bytes);
 void block_scrubbed(struct block *);
-/* block_clip - forgets the dead behind its end: what damaged files say of a longer block. */
+/* block_clip - forgets removals beyond the block's end, which a damaged file may claim. */
 void block_clip(struct block *);
-/* block_kill - number is dead.  block_kill_reserve was asked, for
- * the highest number and so many ranges. */
+/*
+ * block_kill - marks the message at sequence first + number as removed.
+ * block_kill_reserve - allocates for that beforehand, given the highest number and the count of
+ *	ranges to remove.
+ */
 int block_kill_reserve(struct block *, uint32_t number, size_t ranges);
 void block_kill(struct block *, uint32_t number);
-/* block_kill_pairs - dead as the pairs of FORMAT say, as far as its span goes.  -1: no memory. */
+/* block_kill_pairs - marks the encoded ranges (store/FORMAT) as removed, as far as they lie within
+ * the block.  -1: no memory. */
 int block_kill_pairs(struct block *, struct rd *);
-/* store_known_trim - blocks that say themselves what they hold are known only while there is memory for
- * it.  Between two operations. */
+/* store_known_trim - if the blocks' in-memory tables exceed their budget, frees those that can be
+ * reloaded from the files.  Call it only between operations. */
 void store_known_trim(struct store *);
-struct block *block_numbered(struct stream *, uint32_t number); /* ghosts too; NULL */
-/* stream_gone_add - the file of that block goes with the next checkpoint; keep: it is set aside.  -1: no memory. */
+/* block_numbered - the block with this file number, even one kept only for a snapshot; or NULL. */
+struct block *block_numbered(struct stream *, uint32_t number);
+/* stream_gone_add - has the next checkpoint delete the block's file or, with `keep`, set it aside.
+ * -1: no memory. */
 int stream_gone_add(struct stream *, uint32_t number, bool keep);
 
 static inline uint32_t
@@ -284,7 +331,7 @@ block_last(const struct stream *s)
 	return (s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1]);
 }
 
-/* block_count_out - a message of so many bytes is removed. */
+/* block_count_out - subtracts a removed message from the block's totals. */
 static inline void
 block_count_out(struct block *b, uint64_t bytes)
 {
@@ -292,158 +339,210 @@ block_count_out(struct block *b, uint64_t bytes)
 	b->bytes -= bytes < b->bytes ? bytes : b->bytes;
 }
 
-/* block_add_tombstone - the next checkpoint tells the file that these numbers are dead. */
+/*
+ * block_add_tombstone - has the next checkpoint record in the file that these messages are removed.
+ */
 static inline void
 block_add_tombstone(struct block *b, uint32_t from, uint32_t to)
 {
 	seqset_add(&b->fresh, from, to);
 }
 
-/* block_live_next - the first live number >= it; block_live_prev - the last <= it.  INDEX_NONE. */
+/* block_live_next, block_live_prev - the nearest live message at or after `number`, or at or before
+ * it; INDEX_NONE if there is none.  Numbers count from the block's first sequence. */
 uint32_t block_live_next(const struct block *, uint32_t number);
 uint32_t block_live_prev(const struct block *, uint32_t number);
-uint64_t block_live_count(const struct block *, uint32_t from); /* live ones at or behind it */
+/* block_live_count - how many live messages the block has from sequence first + from on. */
+uint64_t block_live_count(const struct block *, uint32_t from);
 
-/* write_cache_count - a higher layer has so many more bytes waiting for a checkpoint, or fewer. */
+/*
+ * write_cache_count - adds `bytes`, which may be negative, to the data that waits for a checkpoint.
+ */
 static inline void
 write_cache_count(struct store *store, int64_t bytes)
 {
 	store->blocks->tail_bytes += (uint64_t)bytes;
 }
 
-/* tail.c: what waits for its file */
-/* store_spare_take - a large buffer that somebody gave back, of that size; an empty one: there is none.
- * store_spare_put - whoever has no use for a buffer any more gives it back, and has an empty one.
- * store_spares_trim - in each turn: what is not used for a while is given up. */
+/* tail.c: bytes that wait in memory to be written to a block file */
+/*
+ * store_spare_take - a pooled buffer of `least` to `most` bytes; an empty one if there is none.
+ * store_spare_put - gives a buffer to the pool, and leaves the caller's struct empty.
+ * store_spares_trim - call it in each turn; frees pooled buffers that were not used for a while.
+ */
 struct buf store_spare_take(struct store *, size_t least, size_t most);
 void store_spare_put(struct store *, struct buf *);
-void store_spare_put_record(struct store *, struct buf *); /* of a large record, whatever its size */
+/* store_spare_put_record - as store_spare_put, for a record's buffer; also pools small ones. */
+void store_spare_put_record(struct store *, struct buf *);
 void store_spares_trim(struct store *, struct mono now);
 void store_spares_free(struct store *);
-int block_room_write(struct block *, size_t n); /* n bytes more in its tail; -1 */
-/* block_write_message - encodes the record at p, and copies its n bytes into that room.  Returns its record_place().
- * block_write_record - encodes the record into the tail.  -1: no memory. */
+/* block_room_write - makes room for n more bytes in the block's `tail`.  -1: no memory. */
+int block_room_write(struct block *, size_t n);
+/*
+ * block_write_message - encodes the record at p, and copies its n bytes into the room that
+ *	block_room_write has made.  Returns its record_place().
+ * block_write_record - encodes the record into the block's `tail`.  -1: no memory.
+ */
 uint64_t block_write_message(struct block *, struct record *, uint8_t *p, size_t n);
 int block_write_record(struct block *, struct record *);
-int block_write_dead(struct block *); /* its fresh ones; -1: no memory */
-int block_write_held(struct block *); /* that what it holds is durable; -1: no memory */
+/* block_write_dead - appends records for the removals in `fresh`.  -1: no memory. */
+int block_write_dead(struct block *);
+/* block_write_held - appends a record which says that the block's messages so far are durable.  -1:
+ * no memory. */
+int block_write_held(struct block *);
 
-/* deadlines.c */
-/* block_expires - the block's last message has this expiry time.
- * block_expired - all due messages are gone, and the others are due from `next` on; 0: never.
- * block_deadlines_load - afterwards the block's heap has a live message at the top, or is empty. */
+/* Defined in deadlines.c. */
+/*
+ * block_expires - records the TTL expiry time of the message just appended.
+ * block_expired - all expired messages are gone, and the next expires at `next`; 0: never.
+ * block_deadlines_load - loads the `deadlines` heap, so that a live message, if any, is at its top.
+ */
 void block_expires(struct block *, int64_t expires);
 void block_expired(struct block *, int64_t next);
 enum result block_deadlines_load(struct block *, struct err *);
 void block_deadlines_drop(struct block *);
 
-/* hashes.c */
-/* block_hash_put - of the message that is its last one.  block_hash_drop - there are none any more.
- * block_hashes_take - all that its contents say, the caller's; NULL: it has to be read. */
+/* Defined in hashes.c. */
+/*
+ * block_hash_put - records the subject hash of the message just appended.
+ * block_hash_drop - frees the block's subject hashes.
+ * block_hashes_take - the data for the block's table of contents, which the caller frees.  NULL: it
+ *	is not all in memory, so the block has to be read.
+ */
 void block_hash_put(struct block *, uint32_t number, uint64_t hash);
 void block_hash_drop(struct block *);
-void block_hashes_load(struct block *); /* of one that is being filled, if there is room for them */
+/*
+ * block_hashes_load - loads the subject hashes of a block that is still being filled, if they fit.
+ */
+void block_hashes_load(struct block *);
 struct contents_known *block_hashes_take(struct block *);
-/* block_hashes_seek - the first live number from `from` on with this subject_tag(); prev: the last one up to it. */
+/* block_hashes_seek - finds the first live message at or after `from` with this subject_tag(); with
+ * `prev`, the last one at or before it. */
 enum result block_hashes_seek(struct block *, uint64_t tag, uint32_t from, bool prev, uint32_t *number,
     struct err *);
 
-/* read.c: its bytes */
-#define WINDOW_BYTES (64u << 10) /* A sequential reader takes so many at once. */
+/* read.c: reading a block's bytes */
+#define WINDOW_BYTES (64u << 10) /* bytes that a sequential reader reads at once */
 #define BLOCK_NAME_BYTES 16
-#define BLOCK_HEAD 80u	       /* bytes of the first record of its file */
-#define BLOCK_HEAD_NUMBER 48u /* where that says which block it is */
+#define BLOCK_HEAD 80u	       /* size of the header record of a block file */
+#define BLOCK_HEAD_NUMBER 48u /* offset of the block's number in the header record */
 void block_name(char name[BLOCK_NAME_BYTES], uint32_t number);
-/* block_file_read - exactly these bytes of its file; -1.
- * block_bytes - wherever they are: at least n from offset on, more when they are at hand, and when it has to
- *	read them `want`; NULL: why.  Borrowed until the next call. */
+/*
+ * block_file_read - reads exactly n bytes at offset `at` of the block's file.  -1 on failure.
+ * block_bytes - returns at least n bytes from `offset` on, from memory or the file, and their count
+ *	in *have.  A file read asks for `want` bytes.  Valid until the next call; NULL on an error.
+ */
 int block_file_read(struct block *, void *, size_t n, uint32_t at);
 const uint8_t *block_bytes(struct block *, uint32_t offset, size_t n, size_t want, size_t *have,
     struct err *);
-/* block_read - the record of a live message, checked; borrowed.  With RESULT_DAMAGED, its `bytes` are what the block
- * counts for all its messages that do not verify. */
+/* block_read - reads and verifies the record of a live message; its data is borrowed.  With
+ * RESULT_DAMAGED, the record's `bytes` is the size of all damaged messages of the block. */
 enum result block_read(struct block *, uint64_t seq, struct record *, struct err *);
-/* read_is_late - RESULT_ERROR.  After a bounded read has timed out the call will be repeated, so it must neither
- * draw conclusions nor move on, even if another read has found the bytes. */
+/* read_is_late - sets the error for a read that timed out, and returns RESULT_ERROR.  The operation
+ * will be repeated, so it must change nothing, even if another read has found the bytes. */
 enum result read_is_late(struct err *);
-/* block_scan - all that verifies in the file and in memory, in the order of places. */
-/* block_place - where the record of a live message is. */
+/*
+ * block_place - finds the offset of a live message's record.
+ * block_scan - calls fn for each intact record, in the file and in memory, in the order of offsets.
+ */
 enum result block_place(struct block *, uint64_t seq, uint32_t *offset, struct record *,
     struct err *);
 enum result block_scan(struct block *,
     int (*fn)(void *, const struct record *, uint32_t offset), void *arg, unsigned *gaps,
     struct err *);
-/* Smaller messages stay in the page cache: it costs little for each, and they are often read at random. */
+/* The least message size for direct I/O.  Smaller messages go through the page cache, which costs
+ * little for each, and they are often read at random. */
 #define DIRECT_MESSAGE_BYTES 1024u
 
 /* stream_has_readers - its files were read lately, so what is written now should stay in the page cache. */
 bool stream_has_readers(const struct stream *);
-/* stream_ignore_reads - the reads since `read_at` had this value do not count for that. */
+/* stream_ignore_reads - restores an earlier block_list.read_at, so that the reads since then do not
+ * count for stream_has_readers. */
 void stream_ignore_reads(struct stream *, int64_t read_at);
-void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
-void store_window_drop(struct store *); /* The bytes that were read last are outdated. */
+/* store_handles_drop - closes the cached handle of a block file; number 0: all of stream `uid`. */
+void store_handles_drop(struct store *, uint64_t uid, uint32_t number);
+void store_window_drop(struct store *); /* discards the cached bytes of the last read */
 int block_cache_init(struct block_cache *, void (*on_loss)(struct stream *, uint64_t seq));
 void block_cache_free(struct store *);
 
-/* block_open - 0: its file can be opened; -1, also if it is missing. */
+/* block_open - returns 0 if the block's file can be opened; -1 if not, also if it is missing. */
 int block_open(struct block *, struct err *);
 
-/* check.c */
-/* stream_check_ends - in constant time, after each append and removal.
- * store_check - all blocks of changed streams; builds with kill points call it before each commit. */
+/* Defined in check.c. */
+/*
+ * stream_check_ends - checks a stream's invariants in constant time, after each append and removal.
+ * store_check - checks all blocks of changed streams; builds with kill points call it before each
+ *	commit.
+ */
 void stream_check_ends(const struct stream *);
 void store_check(const struct store *);
 
-/* unreadable.c */
-/* block_read_failed - a read has ended with RESULT_ERROR.  store_want_retry - another round is needed, also without
- * such a block.  store_retry_reads - in each turn; true: a round has ended, which happens at most once a second. */
+/* Defined in unreadable.c. */
+/*
+ * block_read_failed - records a failed read, so that the block is tried again.
+ * store_want_retry - asks for a round of retries even if no block is unreadable.
+ * store_retry_reads - call it in each turn.  true: a round has ended, at most once a second.
+ */
 void block_read_failed(struct block *, const struct err *);
 void store_want_retry(struct store *);
 bool store_retry_reads(struct store *, struct mono now);
 
-/* load.c: what it holds */
-/* block_know - dead is known; block_steps - and where the messages are.
- * The caller may use it until the next call for another block. */
+/* load.c: loading a block's tables from its file */
+/*
+ * block_know - makes sure that the block's `dead` bitmap is loaded; block_learn is its slow path.
+ * block_steps - also loads the offsets of the messages.
+ * The tables stay valid until one of these is called for another block.
+ */
 enum result block_learn(struct block *, struct err *);
 
 static inline enum result
 block_know(struct block *b, struct err *err)
 {
-	disk_may_read(!b->stream->store->options.in_memory); /* even if the block is in memory this time */
+	/* Checks that a disk read is allowed here, even if the block is in memory this time. */
+	disk_may_read(!b->stream->store->options.in_memory);
 	b->used = true;
 	return (block_is_known(b) ? RESULT_OK : block_learn(b, err));
 }
 
-/* block_know_in_time - for a caller that can do without.  WAIT_READ: the disk has not answered in time. */
+/*
+ * block_know_in_time - block_know with a time limit.  WAIT_READ: the disk has not answered in time.
+ */
 enum result block_know_in_time(struct block *);
 
 enum result block_steps(struct block *, struct err *);
-/* block_contents - what it says of itself; NULL: nothing that can be used.  Asked again, when something of it
- * was bad, it is nothing from then on. */
+/* block_contents - the table of subjects and offsets at the end of the block's file, read on
+ * demand.  NULL: it is missing, unreadable or damaged. */
 struct contents *block_contents(struct block *);
-/* block_verify - all that lives in it can be read; what cannot is lost. */
+/* block_verify - reads all live messages of the block, and records the damaged ones as lost. */
 enum result block_verify(struct block *, struct err *);
 
-/* messages.c */
-/* Bytes, as nats-server counts them in the streams of this store. */
+/* Defined in messages.c. */
+/* A message's size for limits and stream info, as nats-server counts it for this storage type. */
 uint64_t stream_counts(const struct stream *, const struct store_message *);
 uint64_t stream_counts_record(const struct stream *, const struct record *);
-/* stream_live_next - the first message at or behind seq; *found 0: none.  RESULT_ERROR: a block there cannot be
- * read. */
+/* stream_live_next - finds the first message at or after `seq`; *found is 0 if there is none.
+ * RESULT_ERROR: a block cannot be read. */
 enum result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);
-/* stream_first_live - as stream_first_seq, without losses.  stream_first_held - with all of them. */
+/* stream_first_live - the stream's first sequence, not counting messages lost to damage.
+ * stream_first_held - the same, counting all lost messages. */
 uint64_t stream_first_live(const struct stream *);
 uint64_t stream_first_held(const struct stream *);
 
-/* losses.c */
+/* Defined in losses.c. */
 /* block_lost - a live message cannot be read any more, and is dead from now on.  The caller reports it. */
 void block_lost(struct block *, uint64_t seq);
-void losses_add(struct stream *, uint64_t first, uint64_t last); /* sequences that no block holds */
+/* losses_add - records these sequences as lost; no block may hold a live message among them. */
+void losses_add(struct stream *, uint64_t first, uint64_t last);
 void losses_forget(struct stream *, uint64_t first, uint64_t last);
-void losses_remove(struct stream *, uint64_t first, uint64_t last); /* and tells of those that were not told */
-void losses_add_removals(struct stream *); /* see stream_lost_removals */
+/* losses_remove - as losses_forget, and calls the stream's removal callback for losses that it has
+ * not been told of. */
+void losses_remove(struct stream *, uint64_t first, uint64_t last);
+/*
+ * losses_add_removals - notes that records of removals were lost, so removed messages may be back.
+ */
+void losses_add_removals(struct stream *);
 void losses_free(struct stream *);
-/* The payload of their record in the state file.  -1: no memory. */
+/* Encode and decode the list of lost messages, for the stream's state file.  -1: no memory. */
 int losses_encode(const struct stream *, struct buf *);
 int losses_decode(struct stream *, struct str);
 

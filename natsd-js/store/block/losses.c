@@ -1,9 +1,9 @@
 /*
- * The messages that the medium has lost.
+ * The list of messages that disk damage has destroyed.
  *
- * A lost message is dead in its block, like a removed one.  This record tells the two apart until a removal or a
- * truncation covers the sequence.  It also keeps the subject hashes of the first few, where the block's tables still
- * had them, so that a search for another subject may cross the gap.
+ * Its block marks a lost message like a removed one.  This list tells the two apart, until a
+ * removal or truncation covers the sequence.  It also keeps the subject hashes of the first few
+ * losses, where known, so that a search for another subject need not fail at them.
  */
 #include "config.h"
 
@@ -21,7 +21,9 @@
 
 /* ---- changes ---- */
 
-/* Without this record a loss would pass for a removal, so the process must not go on. */
+/*
+ * If the list of losses cannot be updated, a loss would pass for a removal, so the process exits.
+ */
 static void
 insist(int result)
 {
@@ -74,7 +76,7 @@ block_lost(struct block *b, uint64_t seq)
 	struct stream *s = b->stream;
 	const struct losses *l = &s->blocks->losses;
 
-	/* A snapshot that reads a ghost finds the damage itself. */
+	/* A ghost block is kept only for a snapshot, which notices the damage itself. */
 	if (b->ghost || block_kill_reserve(b, number, 0) != 0)
 		return;
 	if (l->seqs.size < HASHED_MAX && !seqset_has(&l->seqs, seq))
@@ -83,7 +85,7 @@ block_lost(struct block *b, uint64_t seq)
 	if (s->told != NULL && !s->store->replaying && l->outlook == LOSSES_FINAL)
 		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
 	s->store->blocks->on_loss(s, seq);
-	stream_move_point(s); /* so that an index without the loss is seen to be outdated */
+	stream_move_point(s); /* marks a stored subject index that lacks this loss as outdated */
 	stream_void_filters(s);
 	stream_count_out(s, 0);
 	b->live--;
@@ -154,7 +156,7 @@ stream_pass_losses(struct stream *s)
 	s->blocks->passes_losses = true;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 uint64_t
 stream_lost(const struct stream *s)
