@@ -7,77 +7,94 @@
 #include "natsd-js/store/checkpoint/job.h"
 #include "natsd-js/store/core/errands.h"
 
-#define WIPE_MS 20 /* between checkpoints while the journal waits to be wiped */
+#define WIPE_MS 20 /* interval between checkpoints while an erasure waits for a journal wipe */
 
-enum stuck_records { /* what a checkpoint does with the journal's records of stuck streams */
+/* What a checkpoint does with the journal records of streams whose files cannot be written. */
+enum stuck_records {
 	STUCK_RECORDS_NONE,
-	STUCK_RECORDS_HELD,   /* the journal is not released */
-	STUCK_RECORDS_COPIED, /* to natsd/kept/ */
+	STUCK_RECORDS_HELD,   /* they stay, so the journal's space is not released */
+	STUCK_RECORDS_COPIED, /* they are copied to natsd/kept/ */
 };
 
-struct catalogue_part { /* the entries of one owner, encoded */
+/* One struct store's encoded entries for the catalogue, the file that lists all streams. */
+struct catalogue_part {
 	struct buf entries;
 	uint32_t count;
 };
 
 struct checkpoint {
-	struct catalogue_part catalogue; /* The file has these entries of the owner; the shared lock guards them. */
+	/* This store's entries as they are in the catalogue file; guarded by store_shared.lock. */
+	struct catalogue_part catalogue;
 	struct errands *errands;
 	struct job_place place;
 
-	/* The running one; its phase is in struct store. */
+	/* The running checkpoint; its phase is in struct store. */
 	struct mono begun_at;
-	uint64_t ticket, commit; /* the last ones that it includes */
-	struct mono sent_at;	 /* when the thread got its errands */
+	uint64_t ticket, commit; /* the last submit and journal commit that it includes */
+	struct mono sent_at;	 /* when its work was handed to the checkpoint thread */
 	enum stuck_records stuck_records;
-	bool futile;	   /* streams are stuck, and nothing was committed since the one before */
-	bool erasing;	   /* it erases what the journal may have, so that is wiped behind it */
-	struct err err;	   /* of its first failure */
+	/*
+	 * Some streams cannot be written, and nothing was committed since the previous checkpoint.
+	 */
+	bool futile;
+	bool erasing;	   /* it erases messages that the journal may hold, so a wipe follows */
+	struct err err;	   /* its first error */
 
-	bool catalogue_failing; /* as it was last reported */
-	uint64_t cuts;		   /* the number of the last one that succeeded */
-	uint64_t wipe, cuts_wiped; /* of the journal: the last one asked for, and the cuts before */
+	bool catalogue_failing; /* the last report to the log said that writing it fails */
+	uint64_t cuts;		   /* number of the last checkpoint that succeeded */
+	/* The number of the last requested wipe of the journal; and the checkpoints that count as
+	 * complete until that wipe is done. */
+	uint64_t wipe, cuts_wiped;
 
-	/* When the next one begins. */
-	uint32_t created;	 /* new streams since the last */
-	struct mono retry_at;	 /* not before, after a failure */
-	uint64_t quiet_ticket;	 /* has been the open one ... */
-	struct mono quiet_since; /* ... since then */
-	enum result prepared;	 /* how the last slice of its preparation has ended */
+	/* These decide when the next checkpoint begins. */
+	uint32_t created;	 /* streams created since the last checkpoint */
+	struct mono retry_at;	 /* earliest time for a retry after a failure */
+	/* The journal's submit number, watched to detect a pause in writing. */
+	uint64_t quiet_ticket;
+	struct mono quiet_since; /* since when nothing has been written */
+	enum result prepared;	 /* result of the last slice of work that prepares a checkpoint */
 	struct mono probe_at;
-	uint64_t spilled_after; /* the cut behind which message ids last had the thread */
+	/* store.cuts_begun when the checkpoint thread last worked on spill files of message ids. */
+	uint64_t spilled_after;
 };
 
-/* Opening: the signs of a later batch than the last one that counts in the state file. */
+/* Found while the store opens: signs that a checkpoint appended a batch of records to a stream's
+ * state file after the last intact batch. */
 struct dropped_batch {
-	uint64_t commit;   /* as its point or the index says; 0: there is none, or the journal has made up for it */
-	uint64_t last_seq; /* as its point says; 0: that is damaged too */
+	/*
+	 * The last commit in that batch; 0: there is no such batch, or the journal has replaced it.
+	 */
+	uint64_t commit;
+	uint64_t last_seq; /* the stream's last sequence by that batch; 0: unreadable */
 };
 
 struct stream_files {
-	bool resync;	   /* what they hold may be in the page cache only */
-	unsigned failures; /* jobs in a row */
+	bool resync;	   /* the files may be unsynced, so the next checkpoint syncs the folder */
+	unsigned failures; /* consecutive checkpoints that failed to write the stream */
 	struct mono probe_at;
-	uint8_t state_serial;		  /* of the state file's last batch */
-	uint64_t state_bytes, state_live; /* its size, and that when last written anew, plus live growth */
-	uint64_t smalls_peak;		  /* the most bytes of small state since then */
-	uint32_t pattern_version;	  /* in its last point */
+	uint8_t state_serial; /* serial number of the last batch appended to the state file */
+	/* The state file's size; and an estimate of the part that is not outdated. */
+	uint64_t state_bytes, state_live;
+	uint64_t smalls_peak; /* peak bytes of key-value state since the state file was rewritten */
+	/* Version of the subject pattern last written to the state file. */
+	uint32_t pattern_version;
 
-	/* As the catalogue had them at opening. */
-	char *said; /* the subjects; NULL: none */
+	/* Copied from the stream's catalogue entry when the store opened. */
+	char *said; /* the stream's subjects; NULL: none */
 	uint32_t said_len;
 	int64_t used; /* the time of the last message */
 };
 
 /*
- * checkpoint_is_due - none runs, one is wanted, and the journal works.
- * checkpoint_begin - a slice of the preparation of one that is due, and at last its cut.
- * checkpoint_tend - in each turn: takes the running one a step further.
- * checkpoint_tend_aside - in each turn: probes stuck streams, drains the reserve and spills ids, between checkpoints.
- * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
- * cut_error - the running checkpoint has failed.
- * checkpoint_track - before each submit.
- * checkpoint_stop - what is on its way is waited for, and forgotten.
+ * checkpoint_is_due - whether a checkpoint is wanted, none runs, and the journal works.
+ * checkpoint_begin - does a slice of the preparation, and starts the checkpoint after the last.
+ * checkpoint_tend - in each turn: advances the running checkpoint.
+ * checkpoint_tend_aside - in each turn: between checkpoints, has their thread test unwritable
+ *	streams, empty the reserve file and move message ids to files.
+ * checkpoint_errand - hands work to the checkpoint thread, which must be idle.  Accepts NULL.
+ * cut_error - records that the running checkpoint has failed.
+ * checkpoint_track - before each submit: notes whether the checkpoint's last commit is done.
+ * checkpoint_stop - waits for the thread's work, and discards the results.
  */
 bool checkpoint_is_due(const struct store *, struct mono now);
 void checkpoint_begin(struct store *, struct mono now);
@@ -89,44 +106,65 @@ void cut_error(struct store *, const struct err *);
 int checkpoint_open(struct store *, const struct journal_options *, struct err *);
 void checkpoint_stop(struct store *);
 void checkpoint_free(struct store *);
-void checkpoint_start_clock(struct store *, struct mono now); /* The store is open: changes age from now on. */
+/*
+ * checkpoint_start_clock - once the store is open: starts the interval until the first checkpoint.
+ */
+void checkpoint_start_clock(struct store *, struct mono now);
 void checkpoint_count_creation(struct store *);
-void stream_resync(struct stream *); /* Its files may be in the page cache only, so its next job syncs the folder. */
+/* stream_resync - has the next checkpoint sync the stream's folder, which may be only in the page
+ * cache. */
+void stream_resync(struct stream *);
 
-/* submit.c */
-void larges_check_syncs(struct store *); /* in each turn, and before the jobs of a checkpoint run */
-bool store_is_durable(struct store *); /* all its changes are synced in the journal */
-void store_sleep(struct store *); /* until something is done, or for a while */
+/* Defined in submit.c. */
+/* larges_check_syncs - handles a failed sync of large messages.  Call it in each turn, and before a
+ * checkpoint writes. */
+void larges_check_syncs(struct store *);
+bool store_is_durable(struct store *); /* whether the journal has synced all changes */
+void store_sleep(struct store *); /* blocks until a store thread signals, at most 100 ms */
 
-/* cut.c */
-/* store_mend_stage - before a checkpoint: rewrites broken blocks. */
+/* Defined in cut.c. */
+/*
+ * store_mend_stage - before a checkpoint: copies each block whose write has failed to a new block.
+ */
 enum result store_mend_stage(struct store *);
-/* cut_one - makes the job of a dirty stream.  cut_seal - all those jobs learn the checkpoint's commit. */
+/* cut_one - captures a changed stream's unwritten data in a job for the checkpoint thread.
+ * cut_seal - puts the number of the checkpoint's last commit into all these jobs. */
 void cut_one(struct stream *);
 void cut_seal(struct store *);
 
-/* cut_store.c */
-void cut_store(struct store *); /* adds the checkpoint's last errand, if one is needed */
+/* Defined in cut_store.c. */
+/*
+ * cut_store - queues the checkpoint's final work, which concerns the whole store, if any is needed.
+ */
+void cut_store(struct store *);
 
-/* reserve_job.c, probe.c: each returns NULL if there is nothing to do. */
+/* reserve_job.c, probe.c: these return work for the checkpoint thread, or NULL if there is none. */
 struct errand *reserve_errand(struct store *, struct mono now);
-struct errand *probes_errand(struct store *, struct mono now, bool all); /* all: also those that are not due */
+/*
+ * probes_errand - trial writes for unwritable streams; with `all`, even if their retry is not due.
+ */
+struct errand *probes_errand(struct store *, struct mono now, bool all);
 void stream_failed(struct stream *, const struct err *, struct mono now);
 
-/* state_file.c */
-/* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
- * state_seal - its points say the commit.  state_fill - its gaps, as part of the job. */
-void state_follow_pattern(struct stream *); /* before state_encode */
+/* Defined in state_file.c. */
+/*
+ * state_encode - appends this checkpoint's records for the state file to the job.  -1: no memory.
+ * state_seal - puts the commit number into those records.
+ * state_fill - on the checkpoint thread: encodes the keys and values, for which state_encode left
+ *	gaps.
+ */
+void state_follow_pattern(struct stream *); /* call it before state_encode */
 int state_encode(struct stream *, struct stream_job *);
 void state_seal(struct stream_job *, uint64_t commit);
 enum result state_fill(struct stream_job *);
-/* state_identity - what the state file says that it belongs to; 0, -1.  Its strings lie in *data,
- * to be freed. */
+/* state_identity - reads the record that names the stream from its state file.  Its strings point
+ * into *data, which the caller frees.  Returns 0 or -1. */
 int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);
-/* state_load - 0; -1: it cannot be read; ENOENT in err->sys: there is none. */
+/* state_load - reads the stream's state file.  Returns 0 or -1; err->sys is ENOENT if there is
+ * none. */
 int state_load(struct stream *, int folder, struct dropped_batch *, struct err *);
 
-/* catalogue.c */
+/* Defined in catalogue.c. */
 enum entry_kind { ENTRY_STREAM, ENTRY_DELETED, ENTRY_HIDDEN, ENTRY_YOUNG };
 
 struct catalogue_entry {
@@ -135,18 +173,21 @@ struct catalogue_entry {
 	struct store_entry e;
 };
 
-/* catalogue_read - calls fn for each entry, which is borrowed.  0; -1. */
+/* catalogue_read - calls fn with each stream's entry, valid during the call.  Returns 0 or -1. */
 int catalogue_read(struct disk *, int top, uint64_t *id,
     int (*fn)(void *, const struct catalogue_entry *, struct err *), void *arg, struct err *);
-/* catalogue_encode - what this owner has; -1: no memory.
- * catalogue_begin - the same of each, when the store is opened.
- * catalogue_write - the file, with this part of the owner instead of the one before, which it takes; on the
- *	thread of its jobs. */
+/*
+ * catalogue_encode - encodes the entries of this store's streams.  -1: no memory.
+ * catalogue_begin - does that for every store of the directory, at opening.
+ * catalogue_write - on the checkpoint thread: rewrites the file with these entries, which it takes
+ *	over, in place of the store's previous ones.
+ */
 int catalogue_encode(const struct store *, struct catalogue_part *);
 int catalogue_begin(struct store_shared *);
 int catalogue_write(struct store *, struct catalogue_part *, struct err *);
 
-/* catalogue_remember - the stream keeps its entry, for as long as its files are not read.  -1: no memory. */
+/* catalogue_remember - copies the entry's subjects and time to the stream, for use while the
+ * stream's files are unread.  -1: no memory. */
 int catalogue_remember(struct stream *, const struct catalogue_entry *);
 void catalogue_forget(struct stream *);
 

@@ -1,5 +1,6 @@
 /*
- * The part of one stream in a checkpoint: what its files lack is set apart in a job, which later lands.
+ * One stream's part in a checkpoint.  The "cut" captures its unwritten data in a job for the
+ * checkpoint thread; the job has "landed" when its result is back.
  */
 #include "config.h"
 
@@ -12,7 +13,7 @@
 #include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 
-#define CUT_STEPS 40u /* of one stream, beside those that are counted */
+#define CUT_STEPS 40u /* fixed work steps for each stream, on top of those that callees count */
 
 void
 stream_resync(struct stream *s)
@@ -36,7 +37,9 @@ stream_is_erased(const struct stream *s, uint64_t cut)
 	    (s->job == NULL || s->job->job.blocks.erasure_count == 0));
 }
 
-/* Blocks that could not be written stand in others now, or this stream has to wait. */
+/*
+ * Copies each block whose write has failed to a new block.  -1: the stream cannot be checkpointed.
+ */
 static int
 cut_mend(struct stream *s, struct err *err)
 {
@@ -50,7 +53,8 @@ cut_mend(struct stream *s, struct err *err)
 	return (result);
 }
 
-/* A cut cannot wait: there a late read would count as a failure of the stream.  Other errors are left to it. */
+/* Runs before the checkpoint, which could not wait for a slow read and would count it as a failure
+ * of the stream.  Other errors are ignored here, since cut_stream tries again. */
 enum result
 store_mend_stage(struct store *store)
 {
@@ -64,8 +68,11 @@ store_mend_stage(struct store *store)
 	return (bounded_reads_end() ? WAIT_READ : RESULT_OK);
 }
 
-/* A point names a new commit only if the journal has records of the stream up to it, so opening can tell a batch that
- * was lost from one that was never finished.  A restore puts no records. */
+/*
+ * The commit to record in the stream's state file; UINT64_MAX: the checkpoint's own.  It advances
+ * only if the journal has new records of the stream, so that recovery can tell a lost state file
+ * write from an unfinished one.  It also advances during a restore, which uses no such records.
+ */
 static uint64_t
 cut_commit(const struct stream *s)
 {
@@ -109,7 +116,9 @@ cut_stream(struct stream *s, struct err *err)
 	s->store->checkpoint->erasing |= residue_cut(s, j->state_whole, j->job.blocks.erasure_count > 0);
 	j->commit = cut_commit(s);
 	j->plain_bytes = footprint_cut(s);
-	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
+	/*
+	 * A rewritten state file no longer lists deleted files, so their deletion must be synced.
+	 */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
 	    (j->state_whole && s->files->state_bytes > 0);
 	if (j->state_whole)
@@ -145,7 +154,7 @@ stream_landed(struct store *store, struct stream_job *j, bool index_failed)
 		compaction_landed(s);
 		return;
 	}
-	/* What the state file holds is not known: it is written anew. */
+	/* After a failed write the state file's contents are unknown, so it is rewritten. */
 	stream_renew_state(s);
 	residue_journal(s, STORE_QUOTES_ANY);
 	s->files->resync = true;

@@ -1,5 +1,6 @@
 /*
- * A stream whose jobs fail gets stuck.  Probes then find out when its files can be written again (keep.h).
+ * A stream whose files fail in two checkpoints in a row is "stuck" (keep.h).  Trial writes, called
+ * probes, then find out when its files can be written again.
  */
 #include "config.h"
 
@@ -10,15 +11,20 @@
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 
-#define PROBES_SLOWER 16u /* what fails again and again after good probes is probed so much less often */
+/*
+ * The most by which the delay before a trial write is multiplied, for a stream that keeps failing.
+ */
+#define PROBES_SLOWER 16u
 #define PROBE_BYTES 4096u
 
 struct probe {
 	struct job job;
-	uint64_t bytes; /* The stream's next checkpoint needs so much space. */
+	uint64_t bytes; /* disk space that the stream's next checkpoint needs */
 };
 
-/* One failure is hidden by a second try, with other files. */
+/*
+ * After one failed checkpoint the stream is retried with new files.  After two it refuses messages.
+ */
 void
 stream_failed(struct stream *s, const struct err *err, struct mono now)
 {
@@ -66,7 +72,7 @@ probe_run(const struct job_place *at, const struct probe *p, struct err *err)
 	struct disk *disk = at->disk;
 	uint64_t space;
 
-	/* What the system does not tell is found out by the checkpoint. */
+	/* If the free space is unknown, go on: the checkpoint will find out whether it suffices. */
 	if (disk_space(disk, p->job.folder, &space) == 0 && space + reserve_status(at->below).free < p->bytes) {
 		errno = ENOSPC;
 		return (err_sys(err, "write %" PRIu64 " bytes", p->bytes));

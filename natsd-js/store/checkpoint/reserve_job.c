@@ -1,5 +1,6 @@
 /*
- * The reserve is drained on the thread of the jobs.
+ * On the checkpoint thread, moves data out of the reserve file, which took it while the disk was
+ * full.
  */
 #include "config.h"
 

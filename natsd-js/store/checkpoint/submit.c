@@ -10,7 +10,7 @@
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 
-#define WAIT_MS 100 /* a look at the journal's error, when nothing rings */
+#define WAIT_MS 100 /* longest sleep without a wake-up, so that a journal error is noticed */
 
 static void
 owner_prepare(struct store *store)
@@ -55,7 +55,8 @@ store_is_light(struct store *store)
 	return (journal_is_light(store->writer));
 }
 
-/* The checkpoint that counts on the stream's large records must not be written. */
+/* Fails the stream's job in a checkpoint that is not writing yet, since it relies on large records
+ * whose write or sync has failed, and asks for another checkpoint. */
 static void
 large_void_job(struct stream *s, const struct err *err)
 {
@@ -65,7 +66,8 @@ large_void_job(struct stream *s, const struct err *err)
 	stream_touch(s);
 }
 
-/* The kernel may never write these files: the next checkpoint copies their messages from its cache. */
+/* After a failed sync the kernel may never write these blocks, so the next checkpoint copies their
+ * messages from the page cache to new files. */
 void
 larges_check_syncs(struct store *store)
 {
@@ -86,7 +88,8 @@ larges_check_syncs(struct store *store)
 		}
 }
 
-/* The journal has the message.  Its block is never written again: the next checkpoint moves it. */
+/* A direct write to a block has failed, and the journal has taken the message instead.  The file is
+ * never written again: the next checkpoint moves the block. */
 static void
 large_failed(struct store *store, const struct large *l)
 {
@@ -97,7 +100,8 @@ large_failed(struct store *store, const struct large *l)
 	stream_before_change(s);
 	if (l->is_bundle && l->block != NULL && !l->block->broken)
 		store_report(store, false, "stream %016" PRIx64 ": a block is replaced: %s", s->uid, l->err.text);
-	if (!l->is_bundle) /* the journal has had room for a bundle, so a single failure stops no stream */
+	/* The journal keeps room for a bundle of small messages, so its failure stops no stream. */
+	if (!l->is_bundle)
 		stream_fence(s, &l->err);
 	large_void_job(s, &l->err);
 	block_break(l->block);
@@ -136,7 +140,7 @@ store_run(struct store *store)
 	return (journal_run(store->journal));
 }
 
-/* Everything of the last ticket is done, and synced: with an interval that is not the same. */
+/* Whether the last submit is written and synced.  With sync_interval, the sync comes later. */
 static bool
 settled(struct store *store)
 {
@@ -184,7 +188,7 @@ store_wait(struct store *store, struct err *err)
 			break;
 		}
 	}
-	/* The owner hears of what was done meanwhile. */
+	/* store_sleep has consumed the wake-ups, so ring the caller's bell again. */
 	if (store->options.done.ring >= 0)
 		doorbell_ring(&store->options.done);
 	return (result);

@@ -5,11 +5,12 @@
 
 #define ENTRY_HEAD 14u /* owner u64, type u16, payload str32 */
 
-/* Any store to it may be the process's last, so `current` changes after what it selects. */
+/* A copy of the open commit in shared memory.  The process may die at any instruction, so `current`
+ * is set only after the data that it selects is complete. */
 struct carry {
 	struct store_mark base;
 	struct carry_end {
-		uint64_t bytes; /* of the entries */
+		uint64_t bytes; /* used length of `entries` */
 		struct store_mark mark;
 	} ends[2];
 	_Atomic uint32_t current; /* 1 + the index in `ends`; 0: it holds nothing */
@@ -22,7 +23,8 @@ same_mark(struct store_mark a, struct store_mark b)
 	return (a.life == b.life && a.position == b.position);
 }
 
-/* NULL: the journal has all of it. */
+/* The valid end of the commit's copy in shared memory.  NULL: the copy is empty, or the journal has
+ * its records by now. */
 static const struct carry_end *
 needed_end(const struct store *first)
 {
@@ -44,7 +46,8 @@ is_in_flight(const struct store_shared *shared)
 	return (false);
 }
 
-/* The records that the copy lacks.  false: one is of a kind that must be synced, or does not fit. */
+/* Appends the open commit's records that are not copied yet.  false: a record does not fit, or is
+ * of a type that must be synced. */
 static bool
 copy_staged(struct store *owner, struct wr *out)
 {
@@ -121,7 +124,7 @@ stream_copy_keys(struct stream *s, size_t from, struct buf *to)
 	return (true);
 }
 
-/* ---- in the next process ---- */
+/* ---- recovery after a restart ---- */
 
 bool
 carry_next(const struct store *first, size_t *at, struct journal_entry *e)
@@ -133,7 +136,7 @@ carry_next(const struct store *first, size_t *at, struct journal_entry *e)
 	if (end == NULL || *at >= end->bytes || end->bytes > first->options.carry_bytes - sizeof(*c))
 		return (false);
 	in = rd_of(c->entries + *at, (size_t)end->bytes - *at);
-	e->commit = UINT64_MAX; /* no file has it */
+	e->commit = UINT64_MAX; /* newer than any checkpoint, so it is always replayed */
 	e->owner = rd_u64(&in);
 	e->type = rd_u16(&in);
 	e->payload = rd_str32(&in);

@@ -11,9 +11,11 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/commit/keep.h"
 
-#define LOOSE_BYTES 64u /* a change that is no message, in memory, until it is in the files */
+/* Estimated memory overhead of a change other than a message, until a checkpoint writes it. */
+#define LOOSE_BYTES 64u
 
-/* Work that has begun is staged to its end, and committed when the journal works again. */
+/* A failing journal refuses new work.  Work that store_has_room has admitted may finish, and is
+ * committed when the journal works again. */
 static enum result
 journal_admits(struct store *store, struct err *err)
 {
@@ -43,7 +45,8 @@ record_begin(struct stream *s, size_t n, enum result *result, struct err *err)
 
 	stream_before_change(s);
 	*result = WAIT_ROOM;
-	/* Also while checkpoints fail: one can only begin when the journal takes what was put before it. */
+	/* This holds even while checkpoints fail: the journal must not overflow, since a checkpoint
+	 * can begin only after all earlier records are committed. */
 	if (stream_must_wait(s)) {
 		err_set(err, "the journal waits for a checkpoint");
 		return (NULL);
@@ -77,7 +80,9 @@ void
 store_end(struct stream *s, enum store_journal type, size_t n)
 {
 	steps_take_bytes(n);
-	if (type != STORE_J_ID && type != STORE_J_REMOVE) /* these two have the same effect after later messages */
+	/* End the series of messages that share one journal record.  Ids and removals need not end
+	 * it, since they have the same effect if replayed after later messages. */
+	if (type != STORE_J_ID && type != STORE_J_REMOVE)
 		bundle_allow_series(s, false);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
 	stream_move_point(s);

@@ -8,54 +8,61 @@
 #include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/core/stream.h"
 
-#define STATE_COPIES 2u	    /* of each change in a state file */
-#define RESERVE_SEGMENTS 2u /* of the journal: for the commits before a checkpoint, and to record its release */
+#define STATE_COPIES 2u	    /* a state file holds each record twice */
+/* Journal segments kept free: for the commits before a checkpoint, and to record its completion. */
+#define RESERVE_SEGMENTS 2u
 
 struct store_mark {
 	uint64_t life, position;
 };
 
-struct submit { /* one that may still be in flight */
+struct submit { /* a submitted commit that may still be in flight */
 	size_t bytes;
 	struct store_mark mark_before;
 };
 
 struct store_commit {
-	struct submit submits[JOURNAL_STAGES]; /* by ticket */
-	struct store_mark mark, mark_next;     /* submitted last; for the next submit */
-	struct store_mark mark_carried;	       /* of the open commit's copy (carry.h) ... */
-	size_t carried_bytes;		       /* ... which has so many of this owner's staged bytes */
-	size_t bundle_bytes;		       /* that the open commit writes to blocks in bundles (block/large.h) */
-	bool bundle_is_full;		       /* one stream has enough there for a sync */
-	bool mark_dirty;		       /* only the journal has it */
+	struct submit submits[JOURNAL_STAGES]; /* indexed by journal_ticket() % JOURNAL_STAGES */
+	/* Outbox positions of the last submit, and for the next. */
+	struct store_mark mark, mark_next;
+	struct store_mark mark_carried; /* outbox position in the open commit's copy (carry.h) */
+	size_t carried_bytes; /* bytes of this store's open commit that the copy already has */
+	/* Bytes that the open commit writes to blocks in bundles (block/large.h). */
+	size_t bundle_bytes;
+	bool bundle_is_full; /* one stream has enough bundled bytes to be worth a sync */
+	bool mark_dirty; /* `mark` is only in the journal; a checkpoint has to save it */
 	bool room_promised;		       /* store_has_room said yes since the last submit */
-	bool sums_over;			       /* So many sums are dirty that changes wait for a checkpoint. */
-	uint64_t loose_bytes; /* roughly, the memory of removals and small state since the last cut */
-	uint64_t expiry_bytes; /* the part of them that is of expired messages */
+	bool sums_over; /* too many subject index entries are unwritten; changes have to wait */
+	/* Approximate memory of the removals and key-value changes since the last checkpoint. */
+	uint64_t loose_bytes;
+	uint64_t expiry_bytes; /* the part of loose_bytes that is for messages expired by TTL */
 	struct err failure;   /* what store_failure returns */
-	bool journal_failing; /* as it was last reported */
-	unsigned journal_faults; /* likewise */
+	bool journal_failing; /* the journal was failing when store_watch_journal last ran */
+	unsigned journal_faults; /* journal_faults() when store_watch_journal last ran */
 	struct space space;
 
-	uint32_t stuck_count; /* its streams that are stuck (keep.h) */
-	uint64_t stuck_bytes; /* that wait for their files */
-	uint64_t keep_ticket; /* all their records up to this one are copied; KEEP_NONE */
-	struct keep_totals totals; /* Only those of the first owner are used. */
+	uint32_t stuck_count; /* streams whose files cannot be written (keep.h) */
+	uint64_t stuck_bytes; /* bytes in the write cache of streams that cannot be written */
+	/* The journal records of unwritable streams are copied to kept/ up to this submit; or
+	 * KEEP_NONE. */
+	uint64_t keep_ticket;
+	struct keep_totals totals; /* for the whole directory; used only in its first store */
 };
 
-/* commit.c */
-/* store_begin - room in the journal for n bytes; `data`: messages, which leave a reserve to
- * removals and state.  NULL: *result says why. */
+/* Defined in commit.c. */
+/* store_begin - reserves n bytes for a journal record, which store_end completes.  `data` marks a
+ * message, which a full disk refuses sooner than removals and state.  NULL: *result says why. */
 uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
 void store_end(struct stream *, enum store_journal, size_t n);
 void store_count_expiry(struct store *, size_t n); /* The record just ended removes messages by their TTL. */
-/* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */
+/* store_begin_delete - store_begin for the stream's deletion, which is allowed even if the stream
+ * is offline or unwritable. */
 enum result store_begin_delete(struct stream *, struct err *);
-void commit_close(struct store *); /* The open commit is about to be submitted. */
-void commit_cut(struct store *);   /* A checkpoint takes all changes so far. */
-void store_watch_journal(struct store *); /* reports when it fails, and when it recovers */
+void commit_close(struct store *); /* call it just before the open commit is submitted */
+void commit_cut(struct store *);   /* resets the counts of changes when a checkpoint takes them */
+void store_watch_journal(struct store *); /* logs when the journal fails and recovers */
 
-/* store_is_dirty - something of this owner is in the journal alone. */
+/* store_is_dirty - whether the journal has changes of this store that no checkpoint has taken. */
 static inline bool
 store_is_dirty(const struct store *store)
 {
@@ -63,11 +70,14 @@ store_is_dirty(const struct store *store)
 	    store->dead != NULL);
 }
 
-/* room.c */
-/* stream_must_wait - a soft limit refuses the next change.
+/* Defined in room.c. */
+/*
+ * stream_must_wait - whether the next change has to wait for a checkpoint.
  * store_slice_step - counts one step of a bulk removal; RESULT_AGAIN: its slice is over.
- * commit_waiting_bytes - what the next checkpoint has to write, by which it is due.
- * commit_exceeds_cover - that is more than one such part of what the reserve covers. */
+ * commit_waiting_bytes - the bytes that wait for a checkpoint, which decide when one is due.
+ * commit_exceeds_cover - whether the unwritten bytes exceed 1/part of the disk space reserved for
+ *	them.
+ */
 #define SLICE_STEPS 4096u
 size_t store_record_max(const struct store *); /* a larger message cannot go through the journal */
 uint64_t commit_waiting_bytes(const struct store *);
@@ -75,13 +85,19 @@ bool commit_exceeds_cover(const struct store *, unsigned part);
 bool stream_must_wait(struct stream *);
 enum result store_slice_step(struct store *, unsigned *steps, struct err *);
 
-/* mark.c */
-/* mark_put - into the journal, if it has changed.  mark_write - the file, on the thread of the jobs.
- * mark_load - before the journal is read; *commit is one that the journal must have reached. */
+/* Defined in mark.c. */
+/*
+ * The mark is the outbox position that is committed with the store's changes.
+ * mark_put - adds it to the open commit, if it has changed.
+ * mark_write - writes it to its file, on the checkpoint thread.
+ * mark_load - reads that file before the replay; the journal must reach at least *commit.
+ */
 #define MARK_BYTES 16u
 #define MARK_ROOM (JOURNAL_RECORD_HEAD + MARK_BYTES + 8u)
 void mark_put(struct store *);
-void mark_saved(struct store *, bool saved); /* A checkpoint has taken the mark, or has failed to write it. */
+/* mark_saved - true: a checkpoint has taken the outbox position to write it.  false: the write
+ * failed. */
+void mark_saved(struct store *, bool saved);
 void mark_replay(struct store *, const struct journal_entry *);
 int mark_write(const struct store *, struct store_mark, uint64_t commit, struct err *);
 int mark_load(struct store *, uint64_t *commit, struct err *);

@@ -13,11 +13,12 @@
 #include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define BEHIND_LEAST (1u << 20) /* fewer unwritten bytes are never waited for */
-#define SLICE_REMOVALS_ROOM 64u /* for which the slack has room */
-#define SLICE_REMOVALS_LEAST 8u /* however few steps are left */
+/* Up to this many unwritten bytes, even a tiny write cache makes no writer wait. */
+#define BEHIND_LEAST (1u << 20)
+#define SLICE_REMOVALS_ROOM 64u /* removals of a slice that need no check for room in the commit */
+#define SLICE_REMOVALS_LEAST 8u /* removals that a slice makes even if its steps are used up */
 
-/* Payloads that were written first count too, since a restart reads them into memory. */
+/* Payloads written straight to their blocks count too, since a restart reads them into memory. */
 uint64_t
 commit_waiting_bytes(const struct store *store)
 {
@@ -30,7 +31,8 @@ commit_exceeds_cover(const struct store *store, unsigned part)
 	return (keep_waits(store) + STATE_COPIES * store->commit->loose_bytes > space_cache_bytes(store) / part);
 }
 
-/* Twice the write cache, or more than the reserve covers, waits for a checkpoint, which can be expected to succeed. */
+/* Whether writers must wait for a checkpoint: the unwritten bytes exceed twice the write cache, or
+ * the disk space reserved for them.  Nobody waits while checkpoints fail. */
 static bool
 is_behind(const struct store *store)
 {
@@ -39,7 +41,8 @@ is_behind(const struct store *store)
 	return (!store->cut_failed && ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) || commit_exceeds_cover(store, 1)));
 }
 
-/* On an exhausted disk no checkpoint may ever free a segment, so the removals that still go on get the last ones. */
+/* Whether too few journal segments are free.  On an exhausted disk no checkpoint may ever free one,
+ * so the removals that are still allowed may use the last segments. */
 static bool
 lacks_segments(const struct store *store, uint64_t needed)
 {
@@ -59,7 +62,8 @@ stream_must_wait(struct stream *s)
 	return (sums || is_behind(store) || lacks_segments(store, RESERVE_SEGMENTS));
 }
 
-/* Segments may be smaller than this, where a larger commit gets one of its own. */
+/* The size limit of a normal commit, in bytes.  It may exceed a small journal segment, since a
+ * larger commit gets a file of its own. */
 static size_t
 ordinary_commit(const struct store *store)
 {
@@ -80,7 +84,7 @@ slack(const struct store *store)
 	return (MIN(ordinary_commit(store) / 4, STORE_SLACK_BYTES) + MARK_ROOM);
 }
 
-/* What the work that is admitted last is expected to add. */
+/* Bytes of a journal segment that are left free for the last piece of work admitted to a commit. */
 static size_t
 segment_slack(const struct store *store)
 {
@@ -104,8 +108,9 @@ flying_bytes(const struct store *store)
 }
 
 /*
- * The most segments that the commits in flight and this one can begin, beyond the first.  Owners that commit together
- * submit only while none of them works, but what the others add to this commit is unknown.
+ * An upper bound on the extra journal segments that the commits in flight and the open one need.
+ * Where several threads fill one commit, their submitted sizes can be read safely, but what they
+ * add to the open commit is unknown, and is taken as half a segment.
  */
 static uint64_t
 segments_needed(const struct store *store, size_t bytes)
@@ -133,7 +138,11 @@ folders_are_made(struct store *store)
 	return (true);
 }
 
-/* Only one large piece of work makes a commit outgrow an ordinary segment.  Bundles count, since a failed one joins it. */
+/*
+ * Whether the open commit would outgrow a journal segment; only a single large piece of work may
+ * cause that.  Bytes written straight to blocks count, since they join the commit if that write
+ * fails.
+ */
 static bool
 fills_segment(struct store *store, size_t bytes)
 {
@@ -152,7 +161,9 @@ has_room(struct store *store, size_t bytes)
 	if (journal_room(store->writer) < staged + slack(store) || fills_segment(store, bytes) ||
 	    is_behind(store) || (store->commit->sums_over && store_is_dirty(store)))
 		return (false);
-	needed = RESERVE_SEGMENTS + segments_needed(store, staged); /* first, since a commit that ends meanwhile takes one */
+	/* Computed before the free segments are read, since a commit that ends in between takes
+	 * one. */
+	needed = RESERVE_SEGMENTS + segments_needed(store, staged);
 	if (lacks_segments(store, needed))
 		return (false);
 	if (bytes > store->options.large_bytes && large_waits(store))

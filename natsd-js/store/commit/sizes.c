@@ -7,7 +7,10 @@
 
 #include "natsd-js/store/commit/commit.h"
 
-#define SMALL_VOLUME (UINT64_C(2) << 30) /* a quarter of it holds the default journal, reserve and cache */
+/*
+ * Sizes shrink on a smaller volume.  The default journal, reserve and cache take a quarter of this.
+ */
+#define SMALL_VOLUME (UINT64_C(2) << 30)
 #define SMALL_SEGMENTS 8u
 
 static uint64_t
@@ -42,7 +45,8 @@ store_options_fit(struct store_options *o, uint64_t bytes)
 	o->reserve = clamp(bytes / 48, 1u << 20, o->reserve);
 }
 
-/* The journal takes at most half of it; the rest is for the write cache, and for garbage in blocks. */
+/* The journal takes at most half of `overhead`; the rest is for the write cache, and for removed
+ * messages in blocks. */
 void
 store_options_fit_memory(struct store_options *o, uint64_t overhead)
 {
@@ -50,7 +54,7 @@ store_options_fit_memory(struct store_options *o, uint64_t overhead)
 	o->journal.segment_bytes = journal_segment_for(overhead / 2 / SMALL_SEGMENTS, o->journal.segment_bytes);
 	o->write_cache = clamp(overhead / 8, JOURNAL_SEGMENT_MIN, o->write_cache);
 	o->block_bytes = (uint32_t)clamp(overhead / 8, JOURNAL_SEGMENT_MIN, o->block_bytes);
-	o->reserve = 1; /* the space is watched, but none is held */
+	o->reserve = 1; /* nonzero, so free space is monitored, but next to none is set aside */
 }
 
 static uint64_t
@@ -59,7 +63,8 @@ journal_bytes_most(const struct store_options *o)
 	return ((uint64_t)o->journal.segments * o->journal.segment_bytes);
 }
 
-/* A checkpoint begins when half of the journal is used, however large the write cache is. */
+/* The most disk space to reserve for unwritten data.  Half the journal's size is enough, since a
+ * checkpoint begins at that point however large the write cache is. */
 uint64_t
 sizes_cover_most(const struct store *store)
 {
@@ -74,7 +79,8 @@ sizes_covered(const struct store *store, uint64_t cover)
 	return (cover - MIN(cover / 2, store->options.journal.segment_bytes));
 }
 
-/* A quarter of a block is for tombstones, the catalogue and other small files. */
+/* The disk space to reserve so that removals work on a full disk: journal segments, a block's
+ * `copy`, and a quarter of a block for removal records, the catalogue and other small files. */
 uint64_t
 sizes_removals(const struct store *store, uint64_t copy)
 {
