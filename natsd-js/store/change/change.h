@@ -8,7 +8,8 @@
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/block/list.h"
 
-#define EXPIRE_WHILES 3u /* each half of EXPIRE_AGAIN_NS */
+/* Periods for which a refused expiry is remembered; each lasts EXPIRE_AGAIN_NS / 2. */
+#define EXPIRE_WHILES 3u
 
 struct stream_removal {
 	struct stream *stream;
@@ -16,42 +17,55 @@ struct stream_removal {
 	struct over *over;     /* subjects that are still above their limit */
 	struct expiry *expiry; /* an unfinished stream_expire */
 
-	uint32_t told_steps; /* that one call of the stream's `told` may take */
-	enum removal why; /* of the removal that is under way */
+	/* Work steps that one call of the stream's removal callback may take. */
+	uint32_t told_steps;
+	enum removal why; /* the reason for the removal that is under way */
 	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
 	bool ttl_ignored;
 	int64_t max_age;  /* ns; 0: none */
-	struct aging aging; /* of the first period of its timeline, whose oldest message is read when needed */
-	int64_t expires;  /* wall clock: when something may be due; 0: never */
+	/* Progress of expiry by max_age, for the messages before the first backward step of the
+	 * clock (core/timeline.h). */
+	struct aging aging;
+	int64_t expires;  /* earliest wall time at which a message may expire; 0: never */
 	struct wheel_timer timer;
-	struct seqset refused[EXPIRE_WHILES]; /* whose expiry was refused in this period, the last one, ... */
-	int64_t refused_at;		      /* when this period began */
+	/* Sequences whose expiry the store's user has refused, by period, the current one first. */
+	struct seqset refused[EXPIRE_WHILES];
+	int64_t refused_at;		      /* when the period of refused[0] began */
 };
 
 struct store_expiry {
-	struct wheel *wheel;	 /* the timers of the streams */
-	int64_t offset;		 /* of the wall clock from the monotonic one, when they were set */
-	int64_t raw_offset; /* likewise, with a jump that is in doubt */
+	struct wheel *wheel;	 /* the expiry timers of the streams */
+	int64_t offset;		 /* wall minus monotonic time, when the timers were set */
+	int64_t raw_offset; /* `offset`, including a clock jump that is not trusted yet */
 };
 
-/* append.c */
-/* stream_apply_message - recovery: the message goes to the tail of the last block. */
+/* Defined in append.c. */
+/* stream_apply_message - during replay: appends a message of the journal to the last block. */
 int stream_apply_message(struct stream *, const struct record *, struct err *);
 
-/* remove.c: the effect in memory of what is in the journal.  -1: no memory, or not to be read; then
- * those below *done have gone nevertheless. */
+/* remove.c: these apply a journal record in memory.  -1: no memory, or a block is unreadable; the
+ * messages below *done are removed nevertheless. */
 int stream_apply_remove(struct stream *, uint64_t first, uint64_t last, uint64_t *done,
     struct err *);
-int stream_replay_erase(struct stream *, uint64_t seq, struct err *); /* Its id is erased again too. */
-int stream_replay_advance(struct stream *, struct str record); /* with the losses that it names */
+/* stream_replay_erase - replays the erasure of a message, and of its message id. */
+int stream_replay_erase(struct stream *, uint64_t seq, struct err *);
+/* stream_replay_advance - replays a skip of sequences, with the lost messages that its record
+ * lists. */
+int stream_replay_advance(struct stream *, struct str record);
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
-/* stream_remove_range - first <= last <= last_seq; journal and memory. */
+/* stream_remove_range - journals and applies a removal.  Requires first <= last <= last_seq. */
 enum result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
-/* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
+/* removal_part - how many messages a bulk removal takes before it checks for the end of the slice.
+ * Unlimited outside a turn. */
 uint64_t removal_part(const struct stream *);
-uint64_t removal_part_at(struct stream *, uint64_t seq); /* fewer where the messages are large */
-/* removal_part_end - where the next part of a removal of first..last ends; first is the oldest message.
- * removal_is_unread - the range is whole blocks with most of the messages.  They go at once, and a recount follows. */
+/* removal_part_at - as removal_part, but fewer if the messages at `seq` are large. */
+uint64_t removal_part_at(struct stream *, uint64_t seq);
+/*
+ * removal_part_end - where the next part of a removal of first..last ends; `first` is the oldest
+ *	message.
+ * removal_is_unread - whether the range is whole blocks with most of the stream's messages.  They
+ *	are then dropped unread, and the remaining subjects are counted anew.
+ */
 uint64_t removal_part_end(const struct stream *, uint64_t first, uint64_t last);
 bool removal_is_unread(const struct stream *, uint64_t first, uint64_t last);
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
@@ -60,9 +74,9 @@ int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
 void purge_forget(struct stream *);
 void over_forget(struct stream *);
 
-/* expire.c */
-/* stream_too_old - when a message of that time will be too old.
- * stream_expires - something may be due at this time of the wall clock; its timer is set. */
+/* Defined in expire.c. */
+/* stream_too_old - when a message with this timestamp reaches max_age.
+ * stream_expires - sets the stream's timer, because a message may expire at this wall time. */
 static inline int64_t
 stream_too_old(const struct stream *s, int64_t time)
 {
@@ -70,7 +84,7 @@ stream_too_old(const struct stream *s, int64_t time)
 }
 
 void stream_expires(struct stream *, int64_t when);
-void expiry_resume(struct stream *); /* sets the timer of a stream that is no longer hidden */
+void expiry_resume(struct stream *); /* sets the expiry timer of a stream whose restore has ended */
 void stream_removal_free(struct stream *);
 void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
 

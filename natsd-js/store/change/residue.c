@@ -60,7 +60,8 @@ residue_erase(struct stream *s, uint64_t seq)
 		stream_renew_state(s);
 }
 
-/* No erasure counts as done while a wipe is due, so a later one may rely on this one's. */
+/* An erasure is not reported as done while a wipe of the journal is pending.  So later erasures of
+ * messages up to r->wiped need no wipe of their own. */
 bool
 residue_cut(struct stream *s, bool whole, bool erases)
 {

@@ -1,9 +1,9 @@
 /*
- * residue - the messages of which outdated records of the state file, or the journal, may have bytes.
+ * residue - tracks which messages may have left bytes in the journal, or in outdated records of a
+ * stream's state file.  Erasing a message has to destroy those bytes too.
  *
- * Both are logs, so a record stays until the file is written anew or the journal is wiped.  That
- * costs as much as all consumers of the stream, or as all recent commits.  An erasure causes either
- * only if its message may be there.
+ * Both files are append-only, so that means rewriting the state file with all consumers, or wiping
+ * the journal with all recent commits.  An erasure does either only if its message may be there.
  */
 #ifndef NATSD_JS_STORE_CHANGE_RESIDUE_H
 #define NATSD_JS_STORE_CHANGE_RESIDUE_H
@@ -12,20 +12,22 @@
 #include "natsd-js/store/core/stream.h"
 
 struct residue {
-	struct seqset seqs;	/* in the state file */
-	bool of_any;		/* there, of messages that are not known */
-	uint64_t wiped;		/* after the wipes asked for, the journal has no message up to this */
-	struct seqrange erased; /* spans the erasures since the last cut; zeroed: there was none */
+	struct seqset seqs;	/* messages with bytes in outdated records of the state file */
+	bool of_any;		/* outdated state file records may have bytes of any message */
+	uint64_t wiped; /* once pending wipes end, the journal has no message up to this sequence */
+	struct seqrange erased; /* spans the erasures since the last checkpoint; zeroed: none */
 };
 
 /*
- * residue_add - a record of the state file with bytes of that message is outdated.  seq: as from
- *	options.quotes.  residue_add_small - likewise, for a record of the small state.
+ * residue_add - a state file record with bytes of message `seq` has become outdated.  `seq` may be
+ *	STORE_QUOTES_NONE or STORE_QUOTES_ANY.
+ * residue_add_small - the same for the record of a key and value.
  * residue_journal - the journal may get bytes of this message, and of later ones.
- * residue_journal_small - it gets this record of the small state.
- * residue_erase - the message is erased.  Residue of it that is added before the cut counts too.
- * residue_cut - a job has all changes so far.  whole: it writes the state file anew.  erases: it
- *	overwrites messages.  true: the journal has to be wiped after it.
+ * residue_journal_small - the journal gets this key and value.
+ * residue_erase - the message is erased.  Has the state file rewritten if it has bytes of the
+ *	message, now or before the next checkpoint.
+ * residue_cut - a checkpoint takes the stream's changes.  `whole`: it rewrites the state file.
+ *	`erases`: it overwrites messages.  Returns true if the journal must be wiped afterwards.
  */
 void residue_add(struct stream *, uint64_t seq);
 void residue_add_small(struct stream *, struct str key, struct str value);

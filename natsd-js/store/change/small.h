@@ -11,39 +11,46 @@
 
 struct small {
 	struct tree_node node; /* must be first */
-	struct str key, value; /* in text */
-	struct small *next;    /* among those that only a hold keeps */
-	uint32_t place;	       /* in the list */
-	uint32_t born;	       /* after so many holds */
+	struct str key, value; /* both point into `text` */
+	struct small *next;    /* links outdated entries that only a small_hold keeps allocated */
+	uint32_t place;	       /* index in smalls.list */
+	uint32_t born; /* smalls.holds at its creation; a hold protects only older entries */
 	char text[];
 };
 
-/* What a batch of the state file says. */
+/* The keys and values that one checkpoint writes to the stream's state file. */
 struct small_batch {
 	struct small **list;
-	uint32_t live, count; /* those from `live` on are gone */
-	size_t bytes;	      /* of their records */
+	uint32_t live, count; /* the entries from index `live` on are deleted keys */
+	size_t bytes;	      /* total size of their encoded records */
 };
 
 struct smalls {
-	struct tree live, gone; /* by key; the latter until the state file knows */
-	struct small **list;	/* of both: those that the state file has, those that it lacks, those that are gone */
+	/* By key; deleted keys stay in `gone` until the state file records that. */
+	struct tree live, gone;
+	/* All entries: first the unchanged ones, then the changed ones from changed_from, then the
+	 * deleted ones from gone_from. */
+	struct small **list;
 	uint32_t changed_from, gone_from, count, room;
-	size_t live_bytes, changed_bytes; /* of records; the latter with those that are gone */
-	struct small_hold *hold;	  /* NULL: none */
-	uint32_t holds;			  /* so far */
+	/* Encoded sizes: of all live entries; of the changed and the deleted ones. */
+	size_t live_bytes, changed_bytes;
+	struct small_hold *hold;	  /* set while a checkpoint reads the entries */
+	uint32_t holds;			  /* number of holds so far */
 	struct residue residue;
 };
 
-/* small_is_listed - the catalogue says it, too. */
+/* small_is_listed - whether the key's value is also stored in the catalogue, the list of all
+ * streams. */
 bool small_is_listed(struct str key);
 int small_set(struct stream *, struct str key, struct str value);
 void small_unset(struct stream *, struct str key);
 void small_free(struct stream *);
-/* small_written - the state file has all changes. */
+/* small_written - marks all keys as unchanged, once a checkpoint has taken the changes. */
 void small_written(struct stream *);
 
-/* small_batch - all that are live, or the changes; good until the next one. */
+/*
+ * small_batch - all live entries if `whole`, else the changed ones.  Valid until the next change.
+ */
 struct small_batch small_batch(const struct stream *, bool whole);
 struct record small_record(const struct small *, bool gone);
 
@@ -53,6 +60,6 @@ struct record small_record(const struct small *, bool gone);
  *	NULL: no memory, or the stream has a hold already.
  */
 struct small_hold *small_hold(struct stream *, struct small_batch *);
-void small_release(struct small_hold *); /* NULL is fine */
+void small_release(struct small_hold *); /* accepts NULL */
 
 #endif

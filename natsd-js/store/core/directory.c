@@ -1,5 +1,6 @@
 /*
- * The owners of a store directory, and their handles.
+ * Opens a store directory, and shares its handles among its owners: one struct store for each
+ * thread.
  */
 #include "config.h"
 
@@ -32,7 +33,9 @@ directory_new(struct disk *below, const struct store_options *options)
 	return (NULL);
 }
 
-/* Its part of the memory and of the bandwidth, and an index of its own. */
+/*
+ * Gives store i of `count` an equal share of the caches and background I/O, and its own index path.
+ */
 static int
 options_divide(struct store *store, unsigned i, unsigned count)
 {
@@ -111,7 +114,7 @@ is_theirs(void *arg, const char *name, bool is_dir)
 {
 	bool *theirs = arg;
 
-	(void)is_dir; /* a link to another disk is theirs as well */
+	(void)is_dir; /* a symbolic link named "jetstream" counts as well */
 	*theirs |= strcmp(name, "jetstream") == 0;
 	return (!*theirs);
 }
@@ -152,7 +155,7 @@ lock_take(struct store *store, struct err *err)
 		store->lock = disk_open(disk, store->top, "lock", DISK_CREATE);
 	if (store->lock < 0 && (errno != ENOENT || !store->options.read_only))
 		return (err_sys(err, "open the lock"));
-	/* The folder, too: who removes the file does not remove the lock. */
+	/* Lock the folder too, so that deleting the lock file does not defeat the lock. */
 	if ((store->lock >= 0 && disk_lock(disk, store->lock) != 0) ||
 	    disk_lock(disk, store->top) != 0) {
 		if (errno != EWOULDBLOCK)
@@ -249,7 +252,11 @@ earlier_owners(const struct store *store)
 	return (1);
 }
 
-/* Streams move when the number of owners changes.  Neither erasure nor encryption would reach their subjects in the old index. */
+/*
+ * Each thread has its own subject index, and streams move when the number of threads changes.  The
+ * old indexes are deleted, since neither erasure nor encryption would reach the subjects left
+ * there.
+ */
 static void
 remove_outdated_indexes(struct store *store)
 {

@@ -7,10 +7,11 @@
 #include "natsd-js/store/core/owner.h"
 
 /*
- * directory_new - NULL: no memory.
- * directory_add_owner - the allocated store becomes one of `count` owners, and is freed with the directory.
- * directory_open - the first owner opens the folders, takes the lock and checks the keys.
- * directory_identify - the catalogue has this id.  Without a catalogue, the journal gives one.
+ * directory_new - allocates the shared state.  NULL: no memory.
+ * directory_add_owner - adds one of the `count` per-thread stores; it is freed with the directory.
+ * directory_open - opens the folders, takes the lock and checks the encryption keys.
+ * directory_identify - sets the store's id from the catalogue file.  Without one, the journal gives
+ *	it.
  */
 struct store_shared *directory_new(struct disk *below, const struct store_options *);
 int directory_add_owner(struct store_shared *, struct store *, const struct store_options *, unsigned count);
@@ -21,7 +22,8 @@ int directory_open_journal(struct store_shared *, const struct journal_options *
 int directory_open_writer(struct store *, struct err *);
 void directory_free(struct store_shared *);
 
-/* directory_has_index_files - the index folder of this owner, who need not exist, has files or cannot be read.  Any thread. */
+/* directory_has_index_files - whether the subject index folder of thread number `owner` has files
+ * or is unreadable.  That thread need not exist.  Callable from any thread. */
 bool directory_has_index_files(const struct store *, unsigned owner);
 
 #endif

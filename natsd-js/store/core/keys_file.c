@@ -25,7 +25,8 @@ verifies(const uint8_t *p, size_t n)
 	return (n >= KEYS_HEAD + 8 && memcmp(p, KEYS_MAGIC, 8) == 0 && rd_u64(&check) == XXH3_64bits(p, n - 8));
 }
 
-/* ENOENT: there is no such file; EINVAL: it is damaged; ENOTSUP: it is of a later format; ENODATA: it is a refusal. */
+/* Reads the file `keys`.  With -1, errno is ENOENT: it is missing; EINVAL: damaged; ENOTSUP: of a
+ * later format; ENODATA: it is the placeholder that keys_refusal makes. */
 static int
 keys_load(struct store *store)
 {
@@ -103,7 +104,7 @@ keys_name(struct store *store, uint64_t id, struct err *err)
 		return (err_set(err, "the store has files of %u keys", STORE_KEYS));
 	if (i == c->count)
 		c->ids[c->count++] = id;
-	/* The first is that of the last life. */
+	/* Move the id to the front, where the next start looks for the key used last. */
 	memmove(c->ids + 1, c->ids, i * sizeof(*c->ids));
 	c->ids[0] = id;
 	return (keys_save(store, err));
@@ -164,15 +165,15 @@ keys_set_format(struct store *store, enum store_format format, struct err *err)
 	return (result);
 }
 
-/* ---- which are needed, file by file: when one is not there ---- */
+/* ---- finding the keys in use by scanning all files ---- */
 
 struct looking {
 	struct store *store;
 	int dir;
-	uint64_t ids[STORE_KEYS]; /* found */
+	uint64_t ids[STORE_KEYS]; /* ids of the keys found so far */
 	unsigned count;
-	bool unsealed; /* some data of streams has no key */
-	int error; /* errno; 0 */
+	bool unsealed; /* some file with stream data is not encrypted */
+	int error; /* errno of a failure; 0: none */
 };
 
 static void
@@ -187,7 +188,7 @@ found(struct looking *x, uint64_t id)
 		x->error = E2BIG;
 }
 
-/* It is not empty, and of a kind that an encrypted store seals. */
+/* Whether the file is not empty, and of a kind that an encrypted store must encrypt. */
 static bool
 holds_stream_data(const struct looking *x, const char *name)
 {
@@ -215,7 +216,7 @@ look_at(void *arg, const char *name, bool is_dir)
 	uint64_t id = 0;
 	int coded;
 
-	/* What was set aside is not needed, and the old keys are needed only by other files. */
+	/* Skip quarantined files and the file of old keys: neither is a reason to keep a key. */
 	if (strlen(name) > DISK_NAME_MAX || str_starts(str_of(name), STR("quarantine")) ||
 	    str_starts(str_of(name), STR(PREVIOUS)))
 		return (true);
@@ -247,7 +248,7 @@ no_record(void *arg, const struct journal_entry *e, struct err *err)
 	return (0);
 }
 
-/* What the journal still has to give must be readable with the keys that are there. */
+/* Checks by a trial replay that the available keys can decrypt the journal. */
 static int
 journal_readable(struct store *store, struct err *err)
 {
@@ -284,7 +285,7 @@ files_look(struct store *store, struct err *err)
 	return (0);
 }
 
-/* ---- old keys, sealed with the new one while files still need them ---- */
+/* ---- old keys, encrypted with the new one while files still need them ---- */
 
 static uint64_t
 current_id(const struct store *store)
@@ -303,7 +304,7 @@ has_old_keys(const struct store *store)
 	return (false);
 }
 
-/* false: there is no such file that these keys open. */
+/* Adds the old keys from the file keys.previous.  false: it is missing, or cannot be decrypted. */
 static bool
 previous_load(struct store *store)
 {
@@ -350,7 +351,7 @@ previous_save(struct store *store, struct err *err)
 
 /* ---- opening ---- */
 
-/* One that is not there; 0: all are. */
+/* The id of a key that files need but that was not given; 0: none is missing. */
 static uint64_t
 key_missing(const struct store *store)
 {
@@ -362,7 +363,8 @@ key_missing(const struct store *store)
 	return (0);
 }
 
-/* Without the file: none of the ciphers there are, when any may have been used. */
+/* Guesses the previous cipher when the file `keys` is lost.  If any file is encrypted, it returns a
+ * value that matches no cipher, so that the cipher counts as changed. */
 static enum cipher
 last_guess(const struct store_coding *c)
 {
@@ -372,7 +374,8 @@ last_guess(const struct store_coding *c)
 	return (CIPHER_NONE);
 }
 
-/* The file is written before the journal has its folder: without it a store that is not new has lost it. */
+/* A store is new if it has no journal folder.  The file `keys` is written before that folder, so
+ * any other store without the file has lost it. */
 static bool
 is_new(const struct store *store)
 {
@@ -431,7 +434,9 @@ store_coding_open(struct store *store, struct err *err)
 	}
 	if (c->packs)
 		disk_coded_look(store->disk);
-	/* A later start within a rotation writes nothing here, since the disk may be full. */
+	/*
+	 * A restart during a rotation does not save the old keys again, since the disk may be full.
+	 */
 	save = c->rotating && sealed && has_old_keys(store) && (c->changed || !kept);
 	c->changed |= c->rotating;
 	return (save ? previous_save(store, err) : 0);
@@ -449,7 +454,9 @@ keys_forget_old(struct store *store)
 	memcpy(ids, c->ids, sizeof(ids));
 	count = c->count;
 	done = files_look(store, NULL) == 0 && !has_old_keys(store) && (current_id(store) == 0 || !c->unsealed);
-	c->rotating = !done; /* not before: a file that is removed during the search needs its removal synced */
+	/* Cleared only after the scan: while it is set, removals of files are synced, and the scan
+	 * relies on that. */
+	c->rotating = !done;
 	done = done && keys_name(store, current_id(store), NULL) == 0 &&
 	    (disk_unlink(store->disk, store->top, PREVIOUS) == 0 || errno == ENOENT);
 	if (!done) {

@@ -1,9 +1,9 @@
 /*
- * keys_file - the file `keys`, which names every key before it seals a file, and says whether files may be compressed.
- * It also has the format of the whole store.
+ * keys_file - the file `keys`.  It lists the id of each encryption key before any file uses the
+ * key, says whether files may be compressed, and holds the format version of the whole store.
  *
- * Its contents are struct store_coding.  Once the store is open they change only under the lock that the owners
- * share, and never on an owner's thread.
+ * Its contents are struct store_coding.  Once the store is open they change only under
+ * store_shared.lock, and never on a thread that serves streams.
  */
 #ifndef NATSD_JS_STORE_CORE_KEYS_FILE_H
 #define NATSD_JS_STORE_CORE_KEYS_FILE_H
@@ -16,13 +16,19 @@
 int store_coding_open(struct store *, struct err *);
 bool keys_forget_old(struct store *);
 
-/* keys_allow_packing - before a compressed file is made, on the thread that makes it.  Takes the lock. */
+/* keys_allow_packing - records that files may be compressed.  The thread that creates such a file
+ * calls it beforehand.  Takes store_shared.lock. */
 int keys_allow_packing(struct store *, struct err *);
 
-/* keys_set_format - durably, also on a full disk.  Takes the lock.  0; -1: the file has either format. */
+/* keys_set_format - writes the store's format version durably, even on a full disk.  Takes
+ * store_shared.lock.  After -1 the file has the old or the new version. */
 int keys_set_format(struct store *, enum store_format, struct err *);
 
-/* keys_refusal - a file `keys` that every release refuses, for while the reserve is in use (FORMAT, section 12).  It lies in `bytes`. */
+/*
+ * keys_refusal - builds in `bytes` a placeholder for the file `keys` that every release refuses.
+ * It keeps the store from being opened without its reserve file while that holds data
+ * (store/FORMAT, section 12).
+ */
 #define KEYS_FILE "keys"
 struct str keys_refusal(uint8_t bytes[static 32]);
 

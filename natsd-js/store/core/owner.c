@@ -1,5 +1,6 @@
 /*
- * The owner of streams: its reports, and how streams and owners are found.
+ * The basics of struct store: its log messages, and the lookup of streams and of the store that
+ * owns one.
  */
 #include "config.h"
 
@@ -63,7 +64,7 @@ uint64_t
 store_cut_soon(struct store *store)
 {
 	store->cut_wanted = true;
-	return (store->cuts_begun + 1); /* one on its way does not have it */
+	return (store->cuts_begun + 1); /* a checkpoint that has begun lacks the latest changes */
 }
 
 void
@@ -134,7 +135,7 @@ store_folder_open(const struct store *store, uint64_t uid, struct err *err)
 	return (folder >= 0 ? folder : err_sys(err, "open folder %s", name));
 }
 
-/* A file of that name that is new to us was left by a checkpoint that was not finished. */
+/* If a file to be created exists, an unfinished checkpoint has left it, and it is emptied. */
 int
 store_file_open(struct disk *disk, int folder, const char *name, enum disk_open how, struct err *err)
 {
@@ -153,7 +154,7 @@ store_file_open(struct disk *disk, int folder, const char *name, enum disk_open 
 	return (handle);
 }
 
-/* ---- its streams ---- */
+/* ---- the store's streams ---- */
 
 struct full_name {
 	struct str account, name;
@@ -257,7 +258,7 @@ store_has_tombstone(const struct store *store, uint64_t tombstone)
 	return (false);
 }
 
-/* An even number keeps its place in the ring. */
+/* Tombstones are odd.  A removed one is made even and not 0, since a 0 would end searches early. */
 uint64_t
 store_remove_tombstone(struct store *store, uint64_t tombstone)
 {
@@ -287,7 +288,7 @@ store_uid_make(struct store *store)
 	return (uid);
 }
 
-/* ---- several owners ---- */
+/* ---- several threads, each with its own struct store ---- */
 
 uint64_t
 store_name_hash(struct str account, struct str name)

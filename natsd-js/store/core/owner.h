@@ -40,48 +40,54 @@ enum store_journal { /* types of the journal's records */
 struct dead_stream { /* a deleted stream whose folder is still there */
 	uint64_t uid;
 	struct dead_stream *next;
-	bool kept;  /* it counts among kept_streams until that catalogue is durable */
+	/*
+	 * Its journal records were copied to kept/, and stay there until its deletion is durable.
+	 */
+	bool kept;
 };
 
 enum store_format {
 	STORE_FORMAT_FIRST = 1,
-	STORE_FORMAT_SERIES, /* the journal may hold series, which release 1.0.0 would skip */
+	/* One journal record may stand for several messages; release 1.0.0 would skip it. */
+	STORE_FORMAT_SERIES,
 	STORE_FORMAT_LATEST = STORE_FORMAT_SERIES,
 };
 
 #define STORE_KEYS 32u
-struct store_coding { /* what `keys` says */
+struct store_coding { /* the contents of the file `keys`: encryption, compression, format */
 	_Atomic uint32_t format; /* an enum store_format; after a failed write, the file's may be lower */
-	uint64_t ids[STORE_KEYS]; /* of keys that may have sealed files, 0: files may be compressed */
+	/* Ids of the keys that may have encrypted files.  The id 0 means that files may be
+	 * compressed. */
+	uint64_t ids[STORE_KEYS];
 	unsigned count;
-	enum cipher last; /* of the life before */
-	atomic_bool packs; /* files may be coded */
-	bool changed; /* what is written from now on is coded in another way than some files */
-	bool unsealed; /* The last look at the files found data of streams without a key. */
+	enum cipher last; /* the cipher that the previous process used */
+	atomic_bool packs; /* files may be compressed or encrypted */
+	bool changed; /* new files get another key or cipher than some existing ones have */
+	bool unsealed; /* the last scan of the files found unencrypted stream data */
 	atomic_bool rotating; /* A change of key is not complete. */
 };
 
 /*
- * What the owners of one directory share.  Their threads meet nowhere else: the journal has a writer for
- * each, and a stream belongs to the owner that follows from its name.  The first owner has opened the
- * directory; the others keep copies of its handles.
+ * What the owners of one directory share; an owner is a thread with its own struct store.  They
+ * share nothing else: each has its own journal writer, and a stream's name decides its owner.  The
+ * first owner has opened the directory; the others keep copies of its handles.
  */
 struct store_shared {
 	struct store *owners[STORE_OWNERS_MAX];
 	unsigned count;
-	struct disk *disk, *below; /* of all of them */
-	uint8_t refusal[32]; /* for the reserve; see keys_refusal */
+	struct disk *disk, *below; /* shared by all owners; see struct store */
+	uint8_t refusal[32]; /* buffer for keys_refusal, borrowed by the reserve file's layer */
 	struct coding_keys keys;
-	pthread_mutex_t lock; /* of coding, and of files that the threads of the jobs share */
+	pthread_mutex_t lock; /* guards `coding`, and the files that checkpoint threads share */
 	struct store_coding coding;
 };
 
 enum checkpoint_phase {
 	CHECKPOINT_IDLE,
-	CHECKPOINT_COMMITTING, /* the cut is made; its last commit is in flight */
-	CHECKPOINT_SYNCING,    /* that commit is done; with a sync interval it is not durable yet */
-	CHECKPOINT_WRITING,    /* the jobs run */
-	CHECKPOINT_ASIDE,      /* The thread runs an errand that is no part of a checkpoint. */
+	CHECKPOINT_COMMITTING, /* the changes are captured; their last commit is in flight */
+	CHECKPOINT_SYNCING,    /* that commit is written, but with sync_interval not yet synced */
+	CHECKPOINT_WRITING,    /* the checkpoint thread writes the streams' files */
+	CHECKPOINT_ASIDE,      /* the checkpoint thread does other work, between checkpoints */
 };
 
 /* A piece of work for the checkpoint's thread.  It is the first member of a struct with all that run() uses, and
@@ -89,18 +95,22 @@ enum checkpoint_phase {
 struct errand {
 	struct errand *next;
 	enum result (*run)(struct errand *); /* RESULT_OK, also after a failure, or RESULT_AGAIN */
-	void (*end)(struct errand *, struct store *); /* takes the result and frees it; NULL: the store is closing */
+	/* Applies the result on the store's thread, and frees the errand.  The store is NULL if it
+	 * is closing. */
+	void (*end)(struct errand *, struct store *);
 };
 
 struct store {
 	struct store_shared *shared;
-	unsigned number; /* among the owners */
-	uint64_t faults; /* see store_faults */
+	unsigned number; /* index in shared->owners */
+	uint64_t faults; /* counts failed writes and reads of streams, and lost messages */
 	struct store_options options;
-	char *index_path;     /* of an owner but the first */
-	struct doorbell bell; /* ours, when there is a thread and the owner has none */
-	struct disk *disk;    /* codes files, over `below` */
-	struct disk *below;   /* the caller's with the reserve: for the journal, which codes by itself, and the lock */
+	char *index_path;     /* path of the subject index; NULL in the first store */
+	struct doorbell bell; /* rung by the store's threads, if options.done gives no bell */
+	struct disk *disk;    /* compresses and encrypts files, on top of `below` */
+	/* The caller's disk plus the reserve file, without encryption: for the lock file, and for
+	 * the journal, which encrypts by itself. */
+	struct disk *below;
 	int top, streams_dir, journal_dir, lock;
 	uint64_t id;
 	struct journal *journal;
@@ -110,24 +120,26 @@ struct store {
 	struct id_table by_uid, by_name;
 	struct stream *all;
 	uint32_t stream_count;
-	struct stream *dirty; /* those with changes that only the journal has */
+	struct stream *dirty; /* the streams with changes that only the journal has */
 	struct dead_stream *dead;
-	uint64_t tombstones[STORE_TOMBSTONES], tombstones_added; /* a ring; 0: free */
+	/* A circular list of numbers that stand for deleted or moved streams; 0: unused slot. */
+	uint64_t tombstones[STORE_TOMBSTONES], tombstones_added;
 	bool catalogue_dirty;
 
 	/* Any layer may ask for a checkpoint, and see how far it is. */
 	enum checkpoint_phase phase;
-	uint64_t phases; /* that were entered */
+	uint64_t phases; /* counts the changes of `phase` */
 	bool cut_wanted;
-	bool cut_failed; /* the running one, or the last */
+	bool cut_failed; /* the running checkpoint, or else the last one, has failed */
 	uint64_t cuts_begun;
-	/* The streams that the running one has yet to set apart, which it does in slices; linked like the dirty ones. */
+	/* The changed streams that the running checkpoint has yet to capture, which it does in
+	 * slices.  Linked by next_dirty. */
 	struct stream *uncut;
 	void (*cut_now)(struct stream *);
 
 	struct discarded *discarded; /* memory that is still to be freed */
-	struct clock_guard clock;    /* of the times that the caller passes */
-	struct clock_guard wall;     /* of the machine's clock */
+	struct clock_guard clock;    /* filters forward jumps out of the times that callers pass */
+	struct clock_guard wall;     /* filters forward jumps out of the machine's wall clock */
 
 	struct block_cache *blocks;
 	struct subject_cache *subjects;
@@ -140,7 +152,8 @@ struct store {
 	struct recovery *recovery;
 };
 
-/* checkpoint_runs - the thread of the jobs is taken.  checkpoint_writes - it has its jobs. */
+/* checkpoint_runs - whether a checkpoint, or other work for its thread, is under way.
+ * checkpoint_writes - whether the thread has been handed that work. */
 static inline bool
 checkpoint_runs(const struct store *store)
 {
@@ -154,9 +167,11 @@ checkpoint_writes(const struct store *store)
 }
 
 /*
- * store_cut_begin - the dirty streams become the uncut ones, and each gets cut_now before it changes again.
- * store_cut_fails - the running checkpoint will not release the journal.
- * store_touch_catalogue - the next checkpoint writes the catalogue.  store_catalogue_cut - it has taken it.
+ * store_cut_begin - starts a checkpoint: moves the dirty streams to `uncut`.  cut_now is called to
+ *	capture such a stream before it changes again.
+ * store_cut_fails - the running checkpoint has failed, and will not release the journal.
+ * store_touch_catalogue - has the next checkpoint write the catalogue, the list of streams.
+ * store_catalogue_cut - a checkpoint has captured the catalogue.
  * store_replays - says whether the next changes come from the journal.
  */
 void store_cut_begin(struct store *, void (*cut_now)(struct stream *));
@@ -173,7 +188,8 @@ store_discards(struct store *store)
 	return (&store->discarded);
 }
 
-/* store_clock - returns the caller's time, as far as it is believed.  For a deadline, see clock_guard_for. */
+/* store_clock - the wall time `now`, less any forward jump that is not trusted yet (clock_guard.h).
+ * store_clock_for accepts a jump that has not skipped `deadline`. */
 static inline int64_t
 store_clock(struct store *store, int64_t now)
 {
@@ -186,7 +202,7 @@ store_clock_for(struct store *store, int64_t now, int64_t deadline)
 	return (clock_guard_for(&store->clock, now, deadline));
 }
 
-/* store_wall - the machine's wall clock, as far as it is believed. */
+/* store_wall - the machine's wall time, less any forward jump that is not trusted yet. */
 static inline int64_t
 store_wall(struct store *store)
 {
@@ -199,7 +215,10 @@ store_wall_for(struct store *store, int64_t deadline)
 	return (clock_guard_for(&store->wall, wall_now().ns, deadline));
 }
 
-void store_witness(struct store *, int64_t seen); /* see clock_guard_witness */
+/*
+ * store_witness - reports a stored timestamp, so that a clock jump to about that time is trusted.
+ */
+void store_witness(struct store *, int64_t seen);
 
 static inline bool
 is_no_space(const struct err *err)
@@ -212,8 +231,11 @@ void store_report(struct store *, bool damage, const char *fmt, ...) __attribute
 void store_report_fault(struct store *, const char *what, const char *why);
 enum result store_no_memory(struct err *);
 
-/* slice_is_over - for a call that began when steps_taken() was `began`; each gets a few dozen steps.
- * store_unfinished - RESULT_AGAIN, with that reason. */
+/*
+ * slice_is_over - whether a call that began at steps_taken() == `began` should pause.  Each call
+ *	gets at least SLICE_LEAST steps.
+ * store_unfinished - sets the error "more is left to do", and returns RESULT_AGAIN.
+ */
 #define SLICE_LEAST 64u
 static inline bool
 slice_is_over(uint64_t began)
@@ -223,17 +245,18 @@ slice_is_over(uint64_t began)
 
 enum result store_unfinished(struct err *);
 
-/* store_folder_open - any thread opens the folder of a stream.  Returns a handle, or -1. */
+/* store_folder_open - opens a stream's folder, from any thread.  Returns a handle, or -1. */
 int store_folder_open(const struct store *, uint64_t uid, struct err *);
 
-/* store_file_open - to be written; DISK_CREATE, DISK_CREATE_PACKED: empty, whatever it held.  A handle; -1. */
+/* store_file_open - opens a file for writing; DISK_CREATE and DISK_CREATE_PACKED also empty an
+ * existing one.  Returns a handle, or -1. */
 int store_file_open(struct disk *, int folder, const char *name, enum disk_open, struct err *);
 
 /*
- * store_by_uid, store_by_name - NULL: none.  The latter skips hidden streams.  Neither reads an unread one.
- * store_link, store_unlink - the stream is known from now on, or no longer.  0; -1: no memory.
- * store_dead_add - the folder of a deleted stream is to be removed; -1: no memory.
- * store_dead_remove - that folder is gone.  Returns `kept`.
+ * store_by_uid, store_by_name - find a stream, or NULL.  The latter skips streams being restored.
+ * store_link, store_unlink - add a stream to the store's tables, or remove it.  -1: no memory.
+ * store_dead_add - queues the folder of a deleted stream for removal.  -1: no memory.
+ * store_dead_remove - that folder is gone.  Returns the `kept` given to store_dead_add.
  */
 struct stream *store_by_uid(struct store *, uint64_t uid);
 struct stream *store_by_name(struct store *, struct str account, struct str name);
@@ -241,7 +264,7 @@ int store_link(struct store *, struct stream *);
 void store_unlink(struct store *, struct stream *);
 int store_dead_add(struct store *, uint64_t uid, bool kept);
 bool store_dead_remove(struct store *, uint64_t uid);
-uint64_t store_uid_make(struct store *); /* one that was never used */
+uint64_t store_uid_make(struct store *); /* a random, nonzero uid for a new stream */
 
 struct store *owner_of_name(const struct store_shared *, struct str account, struct str name);
 uint64_t store_name_hash(struct str account, struct str name);

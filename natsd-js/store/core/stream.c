@@ -1,5 +1,6 @@
 /*
- * What every layer needs of a stream: its identity, its fence, and its place in the list of dirty streams.
+ * What every layer needs of a stream: its identity, its fence (the reason why it refuses messages),
+ * and its place in the list of changed streams.
  */
 #include "config.h"
 

@@ -16,22 +16,22 @@ enum stream_readiness {
 
 enum stream_writes {
 	WRITES_GOOD,
-	WRITES_RETRIED, /* its last job failed; the next checkpoint tries other files */
-	WRITES_STUCK,	/* checkpoints leave it out until a probe succeeds */
+	WRITES_RETRIED, /* its last checkpoint failed; the next one tries new files */
+	WRITES_STUCK,	/* checkpoints skip it until a trial write succeeds */
 };
 
 enum stream_folder {
-	FOLDER_NONE,	      /* the first checkpoint makes it */
-	FOLDER_MADE,	      /* and durable */
-	FOLDER_UNCHECKED,     /* opening: the catalogue says that it may have none yet */
-	FOLDER_AWAITS_REPLAY, /* opening: it has none, so the journal must hold its creation */
+	FOLDER_NONE,	      /* no folder yet; the stream's first checkpoint creates it */
+	FOLDER_MADE,	      /* the folder exists and is synced */
+	FOLDER_UNCHECKED,     /* at opening: by the catalogue, the folder may not exist yet */
+	FOLDER_AWAITS_REPLAY, /* at opening: no folder, so the journal must hold the creation */
 };
 
 struct stream {
 	struct store *store;
 	struct stream *next_all, *prev_all;
 	struct stream *next_dirty, **prev_dirty;
-	uint64_t dirty_since; /* the store's cuts_begun then */
+	uint64_t dirty_since; /* store->cuts_begun when the stream became dirty */
 	uint64_t uid;
 	int64_t created;
 	struct str account, name; /* one allocation, at account.p */
@@ -41,30 +41,32 @@ struct stream {
 	enum stream_folder folder;
 	bool hidden;	 /* it is being restored: no lookup finds it, and a restart removes it */
 	bool packed;	 /* its blocks are compressed, even if those of other streams are not */
-	bool measured;	 /* see stream_measure_files */
-	char fence[160]; /* why it takes no messages; empty: it does */
-	int fence_sys;	 /* errno of that */
+	bool measured;	 /* its files' real size is measured; see stream_measure_files */
+	char fence[160]; /* why the stream refuses messages; empty: it accepts them */
+	int fence_sys;	 /* the errno that goes with `fence` */
 
 	uint64_t last_seq;
 	int64_t last_time;
 	struct timeline timeline;
 	uint64_t messages, bytes;
-	uint64_t epoch; /* changes when all that filters remember becomes void */
+	uint64_t epoch; /* incremented to invalidate the search results that filters cache */
 
-	bool dirty;	       /* in the owner's list of those */
+	bool dirty;	       /* it has changes for a checkpoint, and is linked by next_dirty */
 	bool state_whole;      /* the next checkpoint writes its state file anew */
 	uint64_t point_commit; /* its files hold all changes up to this commit */
-	bool point_moves;      /* since its last cut it has put journal records, or lost messages */
-	struct stream_job *job; /* of the running checkpoint; NULL: none */
+	/* It has journal records or lost messages since its last checkpoint, so the next one
+	 * advances point_commit. */
+	bool point_moves;
+	struct stream_job *job; /* its part of the running checkpoint; NULL: none */
 
-	store_told *told; /* is told of removals; NULL: nobody */
+	store_told *told; /* callback for removed messages; may be NULL */
 	void *told_arg;
 
 	struct block_list *blocks;
 	struct stream_sums *sums;
 	struct stream_find *find;
 	struct stream_keep *keep;
-	struct ids *ids; /* NULL: it never had any */
+	struct ids *ids; /* message ids, to detect duplicates; NULL: it never had any */
 	struct stream_removal *removal;
 	struct smalls *smalls;
 	struct compaction *compaction;
@@ -90,7 +92,7 @@ stream_has_folder(const struct stream *s)
 	return (s->folder == FOLDER_MADE || s->folder == FOLDER_UNCHECKED);
 }
 
-/* stream_is_young - opening has not found out yet whether it has files. */
+/* stream_is_young - while the store opens: the stream may be too new to have files. */
 static inline bool
 stream_is_young(const struct stream *s)
 {
@@ -103,7 +105,7 @@ stream_packed(const struct stream *s)
 	return (s->packed || s->store->options.packed);
 }
 
-/* stream_ready - RESULT_OK; RESULT_ERROR: it is offline, and why.  What it holds is not known then. */
+/* stream_ready - RESULT_OK, or RESULT_ERROR with the reason if the stream is offline. */
 static inline enum result
 stream_ready(const struct stream *s, struct err *err)
 {
@@ -117,12 +119,15 @@ stream_ready(const struct stream *s, struct err *err)
 int stream_enter(struct stream *, struct store *, uint64_t uid, int64_t created, struct str account, struct str name);
 void stream_leave(struct stream *);
 
-void stream_touch(struct stream *);			/* it is dirty */
+void stream_touch(struct stream *); /* marks it as changed, for the next checkpoint */
 void stream_untouch(struct stream *);
-void stream_fence(struct stream *, const struct err *); /* unless it is offline */
-int stream_folder(struct stream *, struct err *); /* a handle, to be closed; -1 */
+/* stream_fence - makes the stream refuse messages with this error, unless it is offline already. */
+void stream_fence(struct stream *, const struct err *);
+/* stream_folder - opens the stream's folder.  Returns a handle that the caller closes, or -1. */
+int stream_folder(struct stream *, struct err *);
 
-/* stream_before_change - the running checkpoint gets the stream as it was at the cut. */
+/* stream_before_change - call it before any change.  If the running checkpoint has not captured the
+ * stream yet, it does so now. */
 static inline void
 stream_before_change(struct stream *s)
 {
@@ -149,32 +154,39 @@ stream_count_out(struct stream *s, uint64_t bytes)
 	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
 }
 
-/* stream_move_point - the next point has to name a new commit. */
+/* stream_move_point - has the next checkpoint record a newer commit in the stream's state file. */
 static inline void
 stream_move_point(struct stream *s)
 {
 	s->point_moves = true;
 }
 
-/* stream_recounted - the blocks have turned out to hold this much.
- * stream_ends_at - the stream's end moves without an append.
- * stream_void_filters - all that filters remember of the stream is outdated. */
+/*
+ * stream_recounted - sets the totals, after the blocks were counted anew.
+ * stream_ends_at - sets the last sequence and time, without an append.
+ * stream_void_filters - invalidates the search results that filters have cached.
+ */
 void stream_recounted(struct stream *, uint64_t messages, uint64_t bytes);
 void stream_ends_at(struct stream *, uint64_t seq, int64_t time);
 void stream_void_filters(struct stream *);
 
-/* stream_renew_state - the next checkpoint writes the state file anew.
- * stream_cut_done - a job has all changes so far.
- * stream_written - that job has succeeded, so a fence falls.
- * stream_writes_fail - the stream is retried or stuck until then. */
+/*
+ * stream_renew_state - has the next checkpoint rewrite the whole state file.
+ * stream_cut_done - a checkpoint has captured all changes so far.
+ * stream_written - that checkpoint has written them, so the stream accepts messages again.
+ * stream_writes_fail - sets WRITES_RETRIED or WRITES_STUCK, until a checkpoint succeeds.
+ */
 void stream_renew_state(struct stream *);
 void stream_cut_done(struct stream *);
 void stream_written(struct stream *, uint64_t commit);
 void stream_writes_fail(struct stream *, enum stream_writes next);
 
-/* stream_found_folder - opening has learnt this about the folder.
- * stream_found_point - opening has read all changes up to this commit from files.
- * stream_go_offline - opening has failed for this reason. */
+/*
+ * For use while the store opens.
+ * stream_found_folder - sets the state of the stream's folder.
+ * stream_found_point - the stream's files hold all changes up to this commit.
+ * stream_go_offline - its files could not be read, for this reason.
+ */
 void stream_found_folder(struct stream *, enum stream_folder folder);
 void stream_found_point(struct stream *, uint64_t commit);
 void stream_go_offline(struct stream *, const struct err *err);
