@@ -20,7 +20,7 @@ ids_copy_forget(struct ids *ids)
 	ids->copy = (struct ids_copy){ .state = COPY_NONE };
 }
 
-/* The next record of the file; borrowed from the store's scratch. */
+/* Reads the next record of the id file.  Its data points into the store's scratch buffer. */
 static int
 read_record(struct stream *s, int handle, const struct id_file *from, struct record *r)
 {
@@ -69,7 +69,7 @@ copy_record(struct stream *s, int handle, const struct id_file *from)
 	return (0);
 }
 
-/* Until the file or the slice ends. */
+/* Copies records until the file or the slice ends. */
 static int
 copy_file(struct stream *s, const struct id_file *from)
 {
@@ -94,7 +94,8 @@ copy_file(struct stream *s, const struct id_file *from)
 	return (result);
 }
 
-/* The checkpoint appends the ids that are in no file yet.  To read those twice changes nothing. */
+/* Encodes all ids from the hash tables, when the log cannot be copied.  The checkpoint appends the
+ * newest ids a second time, which is harmless. */
 static int
 copy_tables(struct stream *s)
 {
@@ -118,7 +119,8 @@ copy_log(struct stream *s)
 	struct ids *ids = s->ids;
 	struct ids_copy *c = &ids->copy;
 
-	/* The checkpoint removes the old files, so no lookup may need them any more. */
+	/* Load the whole log first: the checkpoint removes the old files, so lookups cannot use
+	 * them. */
 	if (is_unfinished(stream_ids_load_log(s, NULL)) || bounded_reads_are_late())
 		return (RESULT_AGAIN);
 	if (c->state == COPY_NONE)

@@ -1,8 +1,10 @@
 /*
- * On a full disk, the ids of removed messages go before any message does.  The id of a stored message stays for its whole window.
+ * Frees space on a full disk by dropping ("shedding") the ids of removed messages, before any
+ * message is evicted.  The id of a stored message stays for its whole duplicate window.
  *
- * The oldest files of a log are dropped if the stream's first message is newer than all their ids.  Where an old message stays, as in a
- * bucket, a log of mostly removed ids is copied without those (ids_copy.c).
+ * The oldest files of an id log are dropped if the stream's first message is newer than all their
+ * ids.  Where an old message stays, as in a key-value bucket, the log is instead copied without the
+ * ids of removed messages (ids_copy.c).
  */
 #include "config.h"
 
@@ -12,15 +14,15 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/ids/stream_ids.h"
 
-#define LONE_ID_BYTES (RECORD_HEAD + IDS_ENTRY_BYTES) /* of an id that has a record of its own */
+#define LONE_ID_BYTES (RECORD_HEAD + IDS_ENTRY_BYTES) /* size of a record with a single id */
 
 struct shedding {
 	struct stream *stream;
-	uint32_t files; /* to drop; 0: the log is copied */
+	uint32_t files; /* number of oldest files to drop; 0: the log is copied instead */
 	uint64_t bytes;
 };
 
-/* Less would shorten a window for nothing. */
+/* The least gain in disk space that justifies shortening a duplicate window. */
 static uint64_t
 least_bytes(const struct store *store)
 {
@@ -41,7 +43,8 @@ stream_ids_file_bytes(const struct stream *s)
 	return (bytes);
 }
 
-/* All older ids are of removed messages.  INT64_MIN: that cannot be told, as after the clock was set back. */
+/* The time of the stream's first message; older ids belong to removed messages.  INT64_MIN:
+ * unknown, as after the clock was set back. */
 static int64_t
 oldest_message_time(struct stream *s)
 {
@@ -57,7 +60,8 @@ oldest_message_time(struct stream *s)
 	return (bounded_reads_end() || result != RESULT_OK ? INT64_MIN : m.time);
 }
 
-/* A running checkpoint appends to the last file. */
+/* Chooses the oldest id files to drop.  The last file is spared while a checkpoint may append to
+ * it. */
 static struct shedding
 plan_drop(struct stream *s, uint64_t wanted)
 {
@@ -123,7 +127,7 @@ shed(const struct shedding *plan)
 	(void)store_cut_soon(s->store);
 }
 
-/* Returns the bytes that all streams could shed. */
+/* Finds the stream that can free the most bytes of ids.  Returns the total for all streams. */
 static uint64_t
 find_most(struct store_shared *shared, struct shedding *most)
 {
@@ -140,7 +144,8 @@ find_most(struct store_shared *shared, struct shedding *most)
 	return (total);
 }
 
-/* Another program may take each byte that this frees, so it stops while ids of the size of the shortfall are left. */
+/* Another program may take each byte that this frees.  So unless it saves messages from eviction,
+ * it drops ids only while they take at least twice the missing space. */
 struct stream *
 store_shed_ids(struct store *any, bool spares_messages)
 {
@@ -164,9 +169,9 @@ store_shed_ids(struct store *any, bool spares_messages)
 	return (most.stream);
 }
 
-/* ---- the copy ---- */
+/* ---- filtering a log while it is copied ---- */
 
-/* In doubt it stays. */
+/* Whether to keep an id: yes, unless its message is known to be removed. */
 static bool
 stays(struct stream *s, const struct id_entry *e)
 {

@@ -1,9 +1,10 @@
 /*
- * Parts of the id tables that exceed the memory budget, in files.
+ * Moves ("spills") parts of the message id hash tables to files when they exceed the memory budget.
  *
- * Such a file is a cache of this process alone: it is never synced, its checks stay in memory, and if it
- * fails the log is read again.  The stream that takes the most memory gives up its oldest part first, so
- * one stream's ids slow down no other.  Files are written and removed by errands, on the thread of the jobs.
+ * A spill file is a cache for this process alone: it is never synced, its checksums stay in memory,
+ * and if it fails the id log is read again.  The stream that takes the most memory spills its
+ * oldest part first, so one stream's ids slow down no other.  The checkpoint thread writes and
+ * removes the files.
  */
 #include "config.h"
 
@@ -17,18 +18,18 @@
 #include "common/base/checksum.h"
 #include "natsd-js/store/ids/stream_ids.h"
 
-#define WRITE_SLOTS 4096u /* written at once */
+#define WRITE_SLOTS 4096u /* hash table slots in one write */
 #define PAGE_BYTES (IDS_PAGE_SLOTS * sizeof(struct id_entry))
-#define FILE_STEPS 60u /* to open one */
+#define FILE_STEPS 60u /* work steps charged for opening a file */
 #define RETRY_MS 1000
 #define SUFFIX ".spill"
-#define SPILLS_MAX 64u /* of one errand */
+#define SPILLS_MAX 64u /* most struct spill handed to the checkpoint thread at once */
 
-struct spill { /* for one stream: files to remove, or a part to write */
+struct spill { /* for one stream: spill files to remove, or a part of its id table to write */
 	uint64_t uid;
-	uint32_t removed, dropped; /* the files behind the first number go, up to the second */
+	uint32_t removed, dropped; /* the files numbered removed + 1 to dropped are to be deleted */
 	uint32_t file;
-	struct id_entry *slots; /* the part reads them meanwhile, unless it is dropped */
+	struct id_entry *slots; /* the table to write; lookups still read it meanwhile */
 	uint32_t size, written;
 	uint32_t *checks;
 };
@@ -38,7 +39,8 @@ struct spills {
 	struct disk *disk;
 	int streams_dir;
 	struct spill list[SPILLS_MAX];
-	uint32_t count, done; /* those behind `done` have failed */
+	/* Entries in `list`; after the run, those from `done` on have failed. */
+	uint32_t count, done;
 	struct err err;
 };
 
@@ -69,9 +71,9 @@ stream_ids_drop(struct stream *s, uint32_t parts)
 	stream_ids_count(s);
 }
 
-/* ---- the errand, on the thread of the jobs ---- */
+/* ---- on the checkpoint thread ---- */
 
-/* One that stays is removed when the stream is next opened. */
+/* Errors are ignored: a leftover file is removed when the stream is next opened. */
 static void
 file_remove(struct disk *disk, int folder, uint32_t number)
 {
@@ -144,9 +146,10 @@ spills_run(struct errand *errand)
 	return (RESULT_OK);
 }
 
-/* ---- its end ---- */
+/* ---- applying the results, on the store's thread ---- */
 
-/* The part, if it is still there, takes the checks of its file, or else its slots back. */
+/* If the file was written, the table part gives up its slots and keeps the file's checksums.
+ * Otherwise it keeps the slots.  The part may have been dropped meanwhile. */
 static void
 spill_landed(struct stream *s, struct spill *x, bool written)
 {
@@ -170,7 +173,8 @@ spill_landed(struct stream *s, struct spill *x, bool written)
 	stream_ids_count(s);
 }
 
-/* After a failure the ids stay in memory: a stream without room on the disk soon takes no more. */
+/* After a failed write the ids stay in memory.  They cannot grow far, since a stream on a full disk
+ * soon refuses messages. */
 static void
 spills_landed(struct store *store, struct spills *all)
 {
@@ -183,7 +187,7 @@ spills_landed(struct store *store, struct spills *all)
 			spill_landed(s, &all->list[i], i < all->done);
 	}
 	if (all->list[all->count - 1].file == 0)
-		return; /* only removals */
+		return; /* the errand has only removed files */
 	if (failed && !store->ids->spill_failing)
 		store_report(store, false, "message ids stay in memory: %s", all->err.text);
 	if (failed)
@@ -205,7 +209,7 @@ spills_end(struct errand *errand, struct store *store)
 	free(all);
 }
 
-/* ---- what it gets to do ---- */
+/* ---- choosing what to write and remove ---- */
 
 static bool
 must_spill(const struct store *store, uint64_t bytes)
@@ -248,7 +252,7 @@ add_removals(struct store *store, struct spills *all)
 	store->ids->dropped = s != NULL;
 }
 
-/* The stream's oldest part in memory.  Its bytes; 0: no memory. */
+/* Queues the oldest in-memory part of the stream's id table.  Returns its bytes; 0: no memory. */
 static size_t
 add_part(struct stream *s, struct spills *all)
 {
@@ -294,7 +298,7 @@ store_ids_errand(struct store *store)
 		return (NULL);
 	*all = (struct spills){ .errand = { .run = spills_run, .end = spills_end }, .disk = store->disk,
 		.streams_dir = store->streams_dir };
-	err_set(&all->err, "out of memory"); /* if it is never run */
+	err_set(&all->err, "out of memory"); /* the error to report if the errand never runs */
 	if (store->ids->dropped)
 		add_removals(store, all);
 	add_parts(store, all);
@@ -444,7 +448,8 @@ stream_ids_find(struct stream *s, const struct id_entry *e, uint64_t *seq, struc
 	return (RESULT_NONE);
 }
 
-/* An entry that does not count may still have to hide an older one of its id. */
+/* Appends the valid ids to the list.  A revoked id is listed with sequence 0, since it has to
+ * cancel an entry for the same id in an older part. */
 static void
 list_slots(const struct ids *ids, const struct id_part *p, const struct id_entry *slots, uint32_t n,
     struct id_list *l)

@@ -9,12 +9,14 @@
 #include "natsd-js/store/ids/ids.h"
 
 struct store_ids {
-	uint64_t bytes;	      /* that the tables of all streams take */
-	struct mono spill_at; /* after a failure none is moved to a file before */
-	struct mono shed_at;  /* the first owner's: no stream is searched for ids to shed before */
-	struct buf scratch;   /* holds the record that a copy has read last */
+	uint64_t bytes;	      /* memory that the id tables of all streams take */
+	struct mono spill_at; /* after a failure: earliest time to move ids to files again */
+	/* In the first store only: the earliest time to search again for ids to drop on a full
+	 * disk. */
+	struct mono shed_at;
+	struct buf scratch;   /* the record that ids_copy.c has read last */
 	bool spill_failing;
-	bool dropped; /* some stream may have files of parts that are gone */
+	bool dropped; /* some stream may have obsolete spill files to remove */
 };
 
 struct ids_erasure {
@@ -23,15 +25,15 @@ struct ids_erasure {
 	uint64_t seqs[];
 };
 
-struct ids_job { /* the part of one stream in a checkpoint */
+struct ids_job { /* what a checkpoint writes to one stream's log of message ids */
 	bool wanted, is_new;
-	struct buf bytes; /* for the file of that number, at that place */
+	struct buf bytes; /* to be written to file `number` at offset `at` */
 	uint32_t number;
 	uint64_t at;
-	uint32_t unlink_from, unlink_to; /* files that go, but for the last */
-	struct ids_erasure *erasure; /* NULL: none */
+	uint32_t unlink_from, unlink_to; /* files to delete; unlink_to is excluded */
+	struct ids_erasure *erasure; /* ids to overwrite; NULL: none */
 	int handle;
-	bool is_open; /* The handle waits for job_ids_sync. */
+	bool is_open; /* `handle` stays open until job_ids_sync */
 };
 
 static inline bool
@@ -42,17 +44,20 @@ stream_ids_wanted(const struct stream *s, struct str id)
 
 #define IDS_NAME_BYTES 16
 #define IDS_STATE_MAX (8u + 28u * (IDS_FILES + 1))
-/* stream_ids_apply - recovery: one entry.  stream_ids_truncate - ids of what goes are void.  -1: no
- * memory.
- * stream_ids_prepare, stream_ids_put - with a message, whose place in the journal was begun with
- *	STREAM_IDS_ROOM more.
- * stream_ids_list - all that count, in the order of a log, to be freed in any case.  Not sliced.
- * stream_ids_cut, stream_ids_landed - as those of the sums.
- * stream_ids_state, stream_ids_load - what the state file says of their files. */
+/*
+ * stream_ids_apply - adds one id during replay.  -1: no memory.
+ * stream_ids_truncate - revokes the ids of the messages after `last`.  -1: no memory.
+ * stream_ids_prepare, stream_ids_put - allocate for a message's id, and add it.  The message's
+ *	store_begin must have reserved STREAM_IDS_ROOM more bytes.
+ * stream_ids_list - lists all valid ids in log order, without slices.  Free the list even on
+ *	failure.
+ * stream_ids_cut, stream_ids_landed - capture the new ids for a checkpoint, and apply its result.
+ * stream_ids_state, stream_ids_load - encode and decode the list of id files, for the state file.
+ */
 #define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
 int stream_ids_apply(struct stream *, const struct id_entry *);
 int stream_ids_truncate(struct stream *, uint64_t last);
-enum result stream_ids_admit(struct stream *, struct err *); /* its log has room */
+enum result stream_ids_admit(struct stream *, struct err *); /* RESULT_FULL: the id log is full */
 enum result stream_ids_prepare(struct stream *, int64_t time, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 enum result stream_ids_list(struct stream *, struct id_list *, struct err *);
@@ -60,56 +65,66 @@ int stream_ids_cut(struct stream *, struct ids_job *);
 /* stream_ids_erase - the next checkpoint overwrites the entry of this message in the log.  stream_ids_erase_reserve comes
  * first; -1: no memory. */
 int stream_ids_erase_reserve(struct stream *);
-/* ids_record_is_being_erased - the record at that offset has such an entry, and is decoded without its check: a power cut may have
- * torn it, which leaves its other entries as they were. */
+/*
+ * ids_record_is_being_erased - whether the record at this offset has an id that is being erased.
+ * If so, it is decoded without its checksum: a power cut may have torn the overwrite, which leaves
+ * the other ids intact.
+ */
 bool ids_record_is_being_erased(const struct ids *, const struct record_bytes *, size_t at, struct record *);
 void stream_ids_erase(struct stream *, uint64_t seq);
-void stream_ids_cut_done(struct stream *); /* The state file's batch is encoded. */
+void stream_ids_cut_done(struct stream *); /* call it once a checkpoint has captured the stream */
 void stream_ids_renew(struct stream *);	   /* The next checkpoint moves the log to a new file. */
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
-enum result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
-void stream_ids_forget(struct stream *);			      /* the log will be read again */
-enum result stream_ids_record(struct stream *, const struct id_entry *, bool promised, struct err *); /* as stream_id_put */
-/* stream_ids_encode - as records at the end of that file, behind what `to` holds.  -1: no memory. */
+/* stream_ids_load_log - reads the id log into the hash tables, one slice for each call. */
+enum result stream_ids_load_log(struct stream *, struct err *);
+void stream_ids_forget(struct stream *); /* drops the hash tables; the log will be read again */
+/* stream_ids_record - journals and adds an id without a message.  With `promised`, a full disk does
+ * not refuse it as it would a message. */
+enum result stream_ids_record(struct stream *, const struct id_entry *, bool promised, struct err *);
+/* stream_ids_encode - appends the ids to `to`, as records for the end of the given file.  -1: no
+ * memory. */
 int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *, struct buf *to);
 
-/* ids_copy.c */
+/* Defined in ids_copy.c. */
 /*
- * store_ids_stage - before a checkpoint: copies the logs that get a new file.
- * ids_copy_forget - the copy was taken, or is outdated.
+ * store_ids_stage - before a checkpoint: copies the id logs that have to move to a new file.
+ * ids_copy_forget - discards such a copy, once it is used or outdated.
  */
 enum result store_ids_stage(struct store *);
 void store_ids_free(struct store *);
 void ids_copy_forget(struct ids *);
 
-/* ids_shed.c */
+/* Defined in ids_shed.c. */
 /*
- * stream_ids_file_bytes - about what its ids take of the disk.
- * stream_ids_sift - for a copy of the log: moves the entries that stay to the front, and returns how many those are.  So many
- *	bytes of the log follow them.
+ * stream_ids_file_bytes - the approximate disk space of the stream's message ids.
+ * stream_ids_sift - while the id log is copied: moves the entries to keep to the front, and returns
+ *	their count.  `newer_bytes` is the size of the log after these entries.
  */
 uint64_t stream_ids_file_bytes(const struct stream *);
 uint32_t stream_ids_sift(struct stream *, uint8_t *entries, uint32_t count, uint64_t newer_bytes);
 
-/* ids_spill.c */
+/* Defined in ids_spill.c. */
 /*
- * stream_ids_find - in the parts.  stream_ids_copy - all of them, to be freed in any case.  Both return
- *	RESULT_DAMAGED when a part's file is of no use.
- * stream_ids_drop - so many of the oldest parts.  An errand removes their files.
- * stream_ids_count - the store learns how much memory they take.
- * store_ids_want_errand - files are to be removed, or parts beyond id_cache to be moved to files.
- * store_ids_errand - some of that, while no other errand runs; NULL: nothing can be done now.
- * store_ids_overflow - the parts take half as much again as id_cache, and errands can change that.
- * stream_ids_wait - and this stream has more than its share, so it should get no more ids.
+ * A stream's id table consists of parts, each in memory or in a spill file.
+ * stream_ids_find - looks an id up.  RESULT_DAMAGED: a spill file is missing or damaged.
+ * stream_ids_copy - lists all ids, and fails in the same way.  Free the list even on failure.
+ * stream_ids_drop - drops the oldest parts; the checkpoint thread removes their files later.
+ * stream_ids_count - updates the store's total of memory for ids.
+ * store_ids_want_errand - whether spill files have to be written or removed.
+ * store_ids_errand - returns such work for the idle checkpoint thread; NULL: none is possible now.
+ * store_ids_overflow - whether ids take over 1.5 times id_cache, and spilling can reduce that.
+ * stream_ids_wait - whether that is so, and this stream has more than its share and must wait.
  */
 enum result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
     struct err *);
 enum result stream_ids_copy(struct stream *, struct id_list *, struct err *);
+/* stream_ids_page - copies one page of an id table.  RESULT_DAMAGED: its file is missing or
+ * damaged. */
 enum result stream_ids_page(struct stream *, const struct id_part *, uint32_t page,
-    struct id_entry slots[IDS_PAGE_SLOTS], struct err *); /* a copy; results likewise */
+    struct id_entry slots[IDS_PAGE_SLOTS], struct err *);
 void stream_ids_drop(struct stream *, uint32_t parts);
 void stream_ids_count(struct stream *);
 bool store_ids_want_errand(const struct store *);
@@ -118,11 +133,12 @@ bool store_ids_overflow(const struct store *);
 bool stream_ids_wait(const struct stream *);
 bool ids_spill_is_named(const char *name);
 
-/* ids_file.c: of the thread of the jobs */
+/* ids_file.c: these run on the checkpoint thread */
 void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);
 int job_ids_write(struct disk *, int folder, struct ids_job *, struct err *);
 int job_ids_sync(struct disk *, struct ids_job *, struct err *);
-int job_ids_erase(struct disk *, int folder, uint64_t uid, const struct ids_job *, struct err *); /* after the sync */
+/* job_ids_erase - overwrites the ids of erased messages.  Call it after job_ids_sync. */
+int job_ids_erase(struct disk *, int folder, uint64_t uid, const struct ids_job *, struct err *);
 int job_ids_unlink(struct disk *, int folder, struct ids_job *, struct err *);
 void ids_job_free(struct ids_job *);
 

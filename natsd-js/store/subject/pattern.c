@@ -6,7 +6,9 @@
 #include "natsd-js/store/subject/pattern.h"
 #include "natsd-js/store/subject/prefixes.h"
 
-/* A quick test by bytes; false when in doubt. */
+/*
+ * A quick test whether the pattern covers the subject.  It may wrongly say no, never wrongly yes.
+ */
 static bool
 matches(const struct pattern *p, struct str subject)
 {
@@ -28,7 +30,7 @@ matches(const struct pattern *p, struct str subject)
 	return (at == end && p->len > 0);
 }
 
-/* Within a pattern these bytes are always wildcards. */
+/* Whether the token can stand literally in a pattern, where any `*` or `>` byte is a wildcard. */
 static bool
 is_plain(struct str token)
 {
@@ -36,7 +38,8 @@ is_plain(struct str token)
 	    memchr(token.p, '>', token.n) == NULL);
 }
 
-/* A transform can make such a subject.  No filter matches it, so none may pass for one that covers the stream. */
+/* A subject transform can produce an empty token.  No filter matches such a subject, so pattern_add
+ * widens the pattern to ">", lest a filter seem to cover the whole stream. */
 static bool
 has_empty_token(struct str subject)
 {
@@ -64,7 +67,7 @@ pattern_add(struct pattern *p, struct str subject)
 	while (subject_next(&old, &a) && subject_next(&added, &b)) {
 		struct str token = str_eq(a, b) && is_plain(a) ? a : STR("*");
 
-		/* Room for a dot and ">" stays. */
+		/* The + 2 keeps room for a final ".>". */
 		if (old.more != added.more || str_eq(a, STR(">")) || n + token.n + 2 > sizeof(text)) {
 			text[n++] = '>';
 			break;

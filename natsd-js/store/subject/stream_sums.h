@@ -1,5 +1,6 @@
 /*
- * stream_sums - the sums by subject of a stream, wherever they are: in memory or in the index.
+ * stream_sums - a stream's "sums": for each subject, its message count and its first and last
+ * sequence.  They are cached in memory, and stored in the subject index on disk.
  */
 #ifndef NATSD_JS_STORE_SUBJECT_STREAM_SUMS_H
 #define NATSD_JS_STORE_SUBJECT_STREAM_SUMS_H
@@ -10,105 +11,143 @@
 #include "natsd-js/store/subject/sums.h"
 
 struct stream_sums {
-	struct subjects subjects; /* those in memory */
-	struct pattern pattern;	  /* covers them all */
-	bool doubtful;		  /* they are wrong until the recount ends */
+	struct subjects subjects; /* the per-subject counts that are in memory */
+	struct pattern pattern;	  /* a wildcard subject that matches all of the stream's subjects */
+	bool doubtful;		  /* the counts are unreliable until `recount` ends */
 	struct recount recount;
-	bool skip; /* replay: the index has this change already */
+	bool skip; /* during replay: the subject index has the current change already */
 
-	/* The stream's part of the index. */
-	bool unseen;	 /* not verified since opening */
-	bool clear;	 /* void: the next batch replaces it */
-	uint64_t commit; /* it counts up to this one; 0: not to be trusted */
-	uint64_t state_commit; /* the state file had synced a point with this one, as the index said at the opening */
-	uint32_t cut, landed; /* batches that were set apart, and written */
-	struct buf staged;    /* sums that are encoded for the next batch */
+	/* The state of the stream's entries in the subject index on disk. */
+	bool unseen;	 /* the entries have not been verified since opening */
+	bool clear;	 /* the entries are invalid; the next write replaces them all */
+	uint64_t commit; /* the entries include all changes up to this commit; 0: unreliable */
+	/*
+	 * The commit that the stream's state file had reached, according to the index at opening.
+	 */
+	uint64_t state_commit;
+	uint32_t cut, landed; /* numbers of the last batch of entries captured, and written */
+	struct buf staged;    /* entries that are already encoded for the next checkpoint */
 	size_t staged_count;
-	struct sums_erasure erased; /* waits for a job */
+	struct sums_erasure erased; /* subjects that the next checkpoint erases from the index */
 	enum { ERASURE_IDLE, ERASURE_IN_JOB, ERASURE_FAILED } erasure;
 };
 
-struct subject_cache { /* of one owner */
-	struct sums *index; /* NULL: all sums are in memory */
+struct subject_cache { /* subject state that all streams of one struct store share */
+	struct sums *index; /* the subject index on disk; NULL: all counts stay in memory */
 	struct err why_none; /* its text is empty unless the index could not be opened */
-	bool failing;	    /* the last batch could not be written */
-	bool renewing; /* the thread of the jobs has it to itself */
-	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */
-	unsigned fetched;    /* sums read from it since the last trim */
-	uint64_t dropped_bytes; /* of subjects without messages, since opening */
+	bool failing;	    /* the last write to the index failed */
+	bool renewing; /* the checkpoint thread is replacing the index; do not use it */
+	/* The stream whose index entries are being verified; 0: none is left. */
+	uint64_t verify_uid;
+	unsigned fetched;    /* entries read from the index since the cache was last trimmed */
+	/* Memory freed since opening by dropping subjects without messages. */
+	uint64_t dropped_bytes;
 
-	/* Some stream has such work left for the turns. */
+	/* Background work that some stream has left: shrinking its cache, making deferred index
+	 * lookups, counting its subjects anew. */
 	bool trimming, behind, recounting;
-	unsigned recounts_ended; /* or held up by an unreadable block */
-	bool recount_advanced; /* in the last turn, without a late read */
-	bool tidying;	       /* the index is dropping its void keys */
+	unsigned recounts_ended; /* recounts that finished, or stopped at an unreadable block */
+	bool recount_advanced; /* a recount made progress in the last turn, and no read timed out */
+	bool tidying;	       /* the index is dropping subjects that have no messages */
 	struct mono tidy_at;
 };
 
-struct sums_job { /* the part of one stream in a checkpoint */
+struct sums_job { /* what a checkpoint writes to the subject index for one stream */
 	bool wanted, clear;
-	bool whole;  /* with it the index has all of the stream */
+	bool whole;  /* after this job the index is complete for the stream */
 	uint32_t cut;
-	struct buf batch; /* of sums_put */
+	struct buf batch; /* the entries, as sums_put encodes them */
 	struct sums_point point;
-	struct sums_erasure erased; /* taken from the stream */
-	enum result erasure; /* of sums_erase; RESULT_NONE: it has not run */
+	struct sums_erasure erased; /* subjects to erase from the index */
+	enum result erasure; /* result of sums_erase; RESULT_NONE: it has not run */
 };
 
-/* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
- * no memory.  Both until the next of these calls.
- * "No messages" says nothing unless stream_sums_answered() is RESULT_OK.  stream_sum_get bounds its own wait, and then
- * gives a sum that is behind; it also gives NULL when it has caused a recount that is deferred. */
+/*
+ * stream_sum - a subject's count and sequences; NULL if it has no messages.  That NULL is reliable
+ *	only if stream_sums_answered() is RESULT_OK.
+ * stream_sum_get - the same, but creates a missing entry.  If the disk is slow, the entry lacks the
+ *	index's count for now.  NULL: no memory, or the subjects have to be counted anew.
+ * Either result is valid until the next of these calls.
+ */
 struct subject_sum *stream_sum(struct stream *, struct str subject);
 struct subject_sum *stream_sum_get(struct stream *, struct str subject);
-/* stream_sum_later - as stream_sum_get, for a message that comes: the index is not asked yet.
- * store_sums_catch_up - it is, for some of those, in each turn; before they are written for all.
- * stream_sums_count - how many subjects there are; while the disk does not answer, perhaps too many. */
+/*
+ * stream_sum_later - as stream_sum_get, for an append; it defers the lookup in the index.
+ * store_sums_catch_up - in each turn: makes some of the deferred lookups.
+ * stream_sums_catch_up - makes all those of one stream, in slices.
+ * stream_sums_count - the number of subjects; it may be too high while the disk does not answer.
+ */
 struct subject_sum *stream_sum_later(struct stream *, struct str subject);
 void store_sums_catch_up(struct store *);
 enum result stream_sums_catch_up(struct stream *);
 uint64_t stream_sums_count(struct stream *);
-/* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
- * pushes out nothing that is written.  false: it has no messages. */
+/* stream_sum_look - copies a subject's count and sequences without caching them, so that readers do
+ * not evict the entries of writers.  false: the subject has no messages. */
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
-/* stream_sums_answered - after lookups; RESULT_ERROR: a read is late, or the sums are not right. */
+/* stream_sums_answered - whether the preceding lookups can be trusted.  RESULT_ERROR: a read timed
+ * out, or the counts are unreliable. */
 enum result stream_sums_answered(const struct stream *, struct err *);
-/* stream_sums_ready - they are right, and none is behind; it is unfinished while a recount is. */
+/* stream_sums_ready - RESULT_OK once all per-subject counts are exact, with no lookup deferred.
+ * During a recount, the result tells the caller to wait. */
 enum result stream_sums_ready(struct stream *, struct err *);
-/* stream_sums_see - the stream's pattern has to cover this new subject.  Its sum may be NULL.
- * stream_sums_emptied - all messages are removed at once.
- * stream_sums_replay - the next changes are of this commit, which the index may have.  UINT64_MAX ends the replay. */
+/*
+ * stream_sums_see - widens the stream's pattern to cover a new subject.  Its entry may be NULL.
+ * stream_sums_emptied - resets the counts when all messages are removed at once.
+ * stream_sums_replay - the next replayed changes belong to this commit, which the index may have
+ *	already.  UINT64_MAX ends the replay.
+ */
 void stream_sums_see(struct stream *, struct str subject, const struct subject_sum *);
 void stream_sums_emptied(struct stream *);
 void stream_sums_replay(struct stream *, uint64_t commit);
-/* stream_sums_erase - the last message of a subject was erased, so its text has to leave the pattern and the index.
- *	It takes the subject's sums_key, or STR_NONE if that is not known.
- * stream_sums_are_erased - it has.  After ERASURE_FAILED each checkpoint tries again. */
+/*
+ * stream_sums_erase - has a subject's text removed from the pattern and the index, after its last
+ *	message was erased.  `key` is the subject's sums_key, or STR_NONE if unknown.
+ * stream_sums_are_erased - whether that is done.  After a failure, each checkpoint tries again.
+ */
 void stream_sums_erase(struct stream *, struct str key);
 bool stream_sums_are_erased(const struct stream *);
 void store_sums_open(struct store *);
-int stream_sums_open(struct stream *, struct err *); /* after its state */
-/* stream_sums_cut - `replayable`: the state file and the journal together have all that the sums count.  -1: no memory. */
+int stream_sums_open(struct stream *, struct err *); /* call it after state_load */
+/* stream_sums_cut - captures the changed counts for a checkpoint.  `replayable`: the state file and
+ * the journal together have every message that is counted.  -1: no memory. */
 int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit, bool replayable);
-/* sums_job_seal - the checkpoint's commit is known.  sums_job_batch - returns what sums_write takes.
- * stream_sums_landed - the index can be rebuilt, so its failure does not fail the stream's job. */
-void sums_job_erase(struct sums_job *, struct sums *, uint64_t uid); /* after its batch is written */
+/*
+ * sums_job_erase - erases the job's subjects from the index, after its batch is written.
+ * sums_job_seal - sets the checkpoint's commit in the job.
+ * sums_job_batch - returns the argument for sums_write.
+ * stream_sums_landed - applies the result.  The index can be rebuilt, so its failure does not fail
+ *	the stream's checkpoint.
+ */
+void sums_job_erase(struct sums_job *, struct sums *, uint64_t uid);
 void sums_job_seal(struct sums_job *, uint64_t commit);
 struct sums_batch sums_job_batch(struct sums_job *, uint64_t uid);
 void stream_sums_landed(struct stream *, const struct sums_job *, bool index_failed, bool job_failed);
 void sums_job_free(struct sums_job *);
-void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */
-void store_sums_tend(struct store *); /* in each turn: a slice of that */
-/* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
+void store_sums_trim(struct store *); /* starts evicting the subjects that exceed the cache */
+void store_sums_tend(struct store *); /* in each turn: one slice of the eviction */
+/* store_sums_renewal - work for the idle checkpoint thread that replaces an unusable index, or
+ * NULL. */
 struct errand *store_sums_renewal(struct store *);
-struct errand *store_sums_tidying(struct store *, struct mono now, bool urgent); /* likewise, that drops its void keys */
-/* store_sums_stage - before a checkpoint: encodes dirty sums for it, until few are left. */
+/* store_sums_tidying - work for the idle checkpoint thread that drops subjects without messages
+ * from the index, or NULL. */
+struct errand *store_sums_tidying(struct store *, struct mono now, bool urgent);
+/*
+ * store_sums_stage - before a checkpoint: encodes changed per-subject counts, until few are left.
+ */
 enum result store_sums_stage(struct store *);
-void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
+/* stream_sums_clear - drops the counts in memory, and marks those in the index as invalid. */
+void stream_sums_clear(struct stream *);
 void stream_sums_free(struct stream *);
 void stream_sums_damaged(struct stream *); /* logs the damage of its index, and requests a recount */
-void store_sums_verify(struct store *);  /* in each turn: a slice of what the index held at opening */
-/* stream_sums_reach - its dirty sums take so many quarters of their room.  stream_sums_wait - all of it. */
+/*
+ * store_sums_verify - in each turn: checks a slice of the entries that the index held at opening.
+ */
+void store_sums_verify(struct store *);
+/*
+ * stream_sums_reach - whether the stream's unwritten index entries have reached this many quarters
+ *	of their limit.  From half of it, it asks for a checkpoint.
+ * stream_sums_wait - whether they have reached the limit.
+ */
 bool stream_sums_reach(struct stream *, unsigned quarters);
 bool stream_sums_wait(struct stream *);
 

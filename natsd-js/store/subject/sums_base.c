@@ -1,5 +1,6 @@
 /*
- * FORMAT, section 6, has the records.  Static functions that return an int return an error of LMDB.
+ * The "base" of the subject index: an LMDB file with the recently changed per-subject counts
+ * (store/FORMAT, section 6).  Static functions that return an int return an LMDB error code.
  */
 #include "config.h"
 
@@ -18,25 +19,33 @@
 
 #define DATA "data.mdb"
 #define NEXT_DATA "data.new"
-#define LIVES "lives" /* has a byte for each life that has not reached base_good */
-#define KEY_HEAD 9u    /* The uid and the tag take these bytes. */
-#define PAIR_BYTES 96u /* A pair takes about so much more in a page than in a batch. */
+/* This file grows by a byte at each opening, until base_good removes it.  Its size therefore counts
+ * the crashes that a damaged LMDB file may have caused. */
+#define LIVES "lives"
+#define KEY_HEAD 9u    /* a key begins with the stream's uid (8 bytes) and an enum tag */
+#define PAIR_BYTES 96u /* about what an entry takes in an LMDB page beyond its encoded size */
 #define WORDS_MAX 4u
-#define SPARE_PAGES 16u /* of a change, for LMDB's own lists */
+#define SPARE_PAGES 16u /* extra pages allocated for a transaction, for LMDB's own lists */
 #define FILTER_WORDS 2048u
 
-/* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
+/*
+ * LMDB reads through a mapping.  Where mappings do not see write(2), it must write through it too.
+ */
 #define FLAGS (MDB_NOSUBDIR | MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD | (COHERENT_MMAP ? 0 : MDB_WRITEMAP))
-/* With MDB_WRITEMAP, LMDB 0.9 syncs the whole map at each commit, and OpenBSD then visits each of its pages. */
+/* The map is small where MDB_WRITEMAP is needed: LMDB 0.9 then syncs the whole map at each commit,
+ * and OpenBSD visits each of its pages. */
 #define MAP_BYTES (COHERENT_MMAP ? (size_t)64 << 30 : (size_t)128 << 20)
-#define POINTS_BYTES_MAX (MAP_BYTES / 8) /* A commit copies pages, and LMDB reuses them two commits later. */
+/* Limit for the table of per-stream records.  The map needs room for several copies, since a commit
+ * copies pages and LMDB reuses them only two commits later. */
+#define POINTS_BYTES_MAX (MAP_BYTES / 8)
 
 enum tag { TAG_POINT, TAG_SUM, TAG_HEAD };
-enum { HEAD_DIGEST = 2, HEAD_RUN }; /* The words before these are kept for earlier releases. */
+/* Indexes into the words of the head record.  Words 0 and 1 are kept for earlier releases. */
+enum { HEAD_DIGEST = 2, HEAD_RUN };
 
 struct base_view {
 	struct sums_base *base;
-	MDB_txn *txn; /* LMDB refuses calls with NULL. */
+	MDB_txn *txn; /* may be NULL; LMDB calls then return an error */
 	MDB_dbi points, sums;
 };
 
@@ -52,7 +61,8 @@ struct sums_base {
 	struct residency resident;
 	_Atomic bool is_worn;
 	bool is_good, was_emptied;
-	/* Each key sets a bit before it is published, which spares most lookups the search. */
+	/* A Bloom filter of the keys, which spares most lookups the search.  A key's bit is set
+	 * before readers can see the key. */
 	_Atomic uint64_t filter[FILTER_WORDS];
 	char folder[];
 };
@@ -69,7 +79,7 @@ result_for(int error)
 	return (error == MDB_NOTFOUND ? RESULT_NONE : result_of(error));
 }
 
-/* ---- records: a value is some words and a check ---- */
+/* ---- records: a value is some 64-bit words and a checksum ---- */
 
 struct key_room {
 	uint8_t bytes[KEY_HEAD + SUMS_KEY_MAX + 1];
@@ -86,7 +96,7 @@ key_make(struct key_room *room, uint64_t uid, enum tag tag, struct str text)
 	return ((MDB_val){ .mv_size = KEY_HEAD + text.n, .mv_data = room->bytes });
 }
 
-/* Returns 0 for the head, and for LMDB's own record of the table of sums. */
+/* The stream uid in a key; 0 for the head record, and for LMDB's own record of the `sums` table. */
 static uint64_t
 uid_of(const MDB_val *key)
 {
@@ -103,7 +113,7 @@ check_of(const MDB_val *key, const void *value, size_t n)
 	return (XXH3_64bits_withSeed(value, n, XXH3_64bits(key->mv_data, key->mv_size)));
 }
 
-/* Encodes the words in their place, and adds the check behind them. */
+/* Converts the words to little-endian in place, and appends a checksum as words[count]. */
 static MDB_val
 value_make(const MDB_val *key, uint64_t *words, size_t count)
 {
@@ -300,7 +310,8 @@ table_bytes(const struct base_view *v, MDB_dbi table)
 	return (mdb_stat(v->txn, table, &st) == 0 ? (st.ms_branch_pages + st.ms_leaf_pages) * v->base->page_bytes : 0);
 }
 
-/* A change may copy every page, and leave the pages of what it adds half empty. */
+/* Begins a write transaction.  With MDB_WRITEMAP it allocates file space for the worst case: every
+ * page is copied, and new pages stay half empty. */
 static int
 change_begin(struct sums_base *b, struct change *c, size_t added_bytes)
 {
@@ -342,7 +353,8 @@ change_end(struct sums_base *b, struct change *c, int error)
 		return (error);
 	b->was_emptied = c->head[HEAD_RUN] != b->head[HEAD_RUN];
 	memcpy(b->head, c->head, sizeof(b->head));
-	/* LMDB counts pages at the end that it never wrote.  A failure here only costs a recount. */
+	/* LMDB may count final pages that it never wrote.  Extend the file, or the next start takes
+	 * it for truncated and rebuilds the index. */
 	if (is_cut(b))
 		(void)!ftruncate(b->fd, (off_t)used_bytes(b));
 	return (0);
@@ -477,7 +489,8 @@ unwatch_pages(struct sums_base *b)
 	b->watched = NULL;
 }
 
-/* LMDB does not say where it has mapped the file.  Without memory for this, the owner's reads may wait for the disk. */
+/* Maps the file a second time to see which pages are in memory, since LMDB hides its own mapping.
+ * If this fails, lookups may block on the disk. */
 static void
 watch_pages(struct sums_base *b)
 {
@@ -515,7 +528,8 @@ base_file_bytes(const struct sums_base *b)
 
 /* ---- opening ---- */
 
-/* A search must find every sum and its point.  The digest finds outdated pages that are intact. */
+/* Fills the Bloom filter, and verifies that a search finds every entry.  `digest`, the XOR of all
+ * entries' checksums, also exposes pages that are intact but outdated. */
 static bool
 load_sums(struct base_view *v, uint64_t digest)
 {
@@ -545,12 +559,13 @@ read_contents(struct sums_base *b, struct base_view *v)
 	MDB_stat st;
 
 	if (error == 0 && value.mv_size > sizeof(b->head) + 8)
-		return (MDB_VERSION_MISMATCH); /* An earlier release has listed all its runs. */
+		return (MDB_VERSION_MISMATCH); /* only an earlier release writes a longer head */
 	if (error == 0)
 		error = value_read(&key, &value, b->head, HEAD_RUN + (value.mv_size > sizeof(b->head)));
 	else if (mdb_stat(v->txn, v->points, &st) == 0 && st.ms_entries == 1)
-		error = 0; /* Only a new base has no head. */
-	key = key_make(&room, 0, TAG_POINT, STR_NONE); /* An earlier release has sealed a base with this. */
+		error = 0; /* a new, empty file has no head record yet */
+	/* An earlier release marked an encrypted file with this key; such a file is rejected. */
+	key = key_make(&room, 0, TAG_POINT, STR_NONE);
 	if (error != 0 || mdb_get(v->txn, v->points, &key, &value) == 0 || !load_sums(v, b->head[HEAD_DIGEST]))
 		return (MDB_CORRUPTED);
 	watch_pages(b);
@@ -610,7 +625,7 @@ open_file(struct sums_base *b, const char *name)
 	return (error);
 }
 
-/* Counts this life, and returns the number before it. */
+/* Counts this opening in the file LIVES.  Returns how many earlier ones never reached base_good. */
 static uint64_t
 count_life(struct disk *disk)
 {
@@ -678,7 +693,7 @@ base_successor(struct sums_base *old, struct err *err)
 		(void)disk_unlink(b->disk, DISK_ROOT, DATA ".damaged");
 		base_publish(b);
 		b->is_good = old->is_good;
-		old->is_good = true; /* closing it must not speak for this life */
+		old->is_good = true; /* so that closing `old` does not reset the crash count */
 		return (b);
 	}
 	close_file(b);
