@@ -1,5 +1,5 @@
 /*
- * The work of the store in each turn of its owner, and which streams wait for it.
+ * The store's background work in each turn, and the tests of whether a stream has to wait for it.
  */
 #include "config.h"
 
@@ -71,7 +71,7 @@ store_tend(struct store *store, struct mono now)
 	store_sums_catch_up(store);
 	if (store_retry_reads(store, now))
 		recount_retry(store);
-	/* A checkpoint that is due needs the slice first: other streams wait for it. */
+	/* A due checkpoint takes priority over recounting, since other streams wait for it. */
 	if (store->subjects->recounting)
 		recount_tend(store, checkpoint_is_due(store, now));
 	store_sums_verify(store);

@@ -8,23 +8,25 @@
 #include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define MERGED_NUMBERS_MAX (1u << 22) /* sequences of neighbours that become one */
-#define MERGED_PART 4u		      /* of a block's size: what has more in it stays */
-#define BLOCK_FIXED_BYTES 256u	      /* header, and the heads of contents and tombstones */
-#define SLACK_MOST (256u << 10)	      /* bytes of one stream beyond the bound */
+#define MERGED_NUMBERS_MAX (1u << 22) /* most sequences that a merged block may span */
+#define MERGED_PART 4u		      /* only blocks less than 1/MERGED_PART full are merged */
+/* A block's fixed overhead: its header, and those of its table of contents and removal records. */
+#define BLOCK_FIXED_BYTES 256u
+/* The most bytes by which a stream may exceed its allowed size before it is compacted. */
+#define SLACK_MOST (256u << 10)
 #define SLACK_LEAST 4096u
 #define TIGHT_MS 250
 
 /* ---- measuring ---- */
 
-/* Bytes of its records that live, nearly. */
+/* The approximate size of the block's live records. */
 static uint64_t
 live_bytes(const struct block *b)
 {
 	return (b->bytes + (uint64_t)b->live * (RECORD_HEAD / 2));
 }
 
-/* It may become one with its neighbours. */
+/* Whether the block is small and idle enough to be merged with its neighbours. */
 static bool
 is_little(const struct block *b)
 {
@@ -32,7 +34,8 @@ is_little(const struct block *b)
 	    b->pins == 0 && live_bytes(b) < b->stream->store->options.block_bytes / MERGED_PART);
 }
 
-/* The largest is at most half of the run, so a message is moved a few times, not at every merge. */
+/* The largest block may hold at most half of the merged bytes, so that a message is copied only a
+ * few times, and not at every merge. */
 uint32_t
 compaction_run(const struct stream *s, uint32_t at, uint64_t *bytes)
 {
@@ -59,7 +62,8 @@ compaction_run(const struct stream *s, uint32_t at, uint64_t *bytes)
 	return (count);
 }
 
-/* More than half of what a rewritten block takes, with its tombstones and contents: it is not sparse. */
+/* Estimates the block's size after a rewrite.  The estimate exceeds half of the real size, so a
+ * freshly rewritten block never qualifies for compaction. */
 static uint64_t
 needed_bytes(const struct block *b)
 {
@@ -68,7 +72,7 @@ needed_bytes(const struct block *b)
 	return (b->bytes + (uint64_t)b->live * RECORD_HEAD + block_numbers(b) / 4 + BLOCK_FIXED_BYTES);
 }
 
-/* All streams of an owner share the size of one block. */
+/* The bytes by which a stream may exceed its allowed size: one block, divided among all streams. */
 static uint64_t
 slack(const struct store *store)
 {
@@ -77,7 +81,8 @@ slack(const struct store *store)
 	return (share > SLACK_MOST ? SLACK_MOST : share < SLACK_LEAST ? SLACK_LEAST : share);
 }
 
-/* The most that a block may take; a rewritten one never has more, even with a tombstone between all its messages. */
+/* The size above which a block is compacted; `tight`: the disk is nearly full.  A rewritten block
+ * stays within it, even with a removal record between all its messages. */
 static uint64_t
 allowed_bytes(const struct block *b, bool tight)
 {
@@ -92,7 +97,8 @@ compaction_leaves(const struct block *b)
 	return (b->live == block_numbers(b) ? b->len : MIN(b->len, live_bytes(b)));
 }
 
-/* The allowance has to cover the tombstones of small messages, and so can hide much garbage.  On a full disk that counts. */
+/* On a full disk, a block may be worth rewriting even within allowed_bytes(): for small messages
+ * that bound is generous, and can hide many removed ones. */
 static bool
 is_worth_rewriting(const struct block *b)
 {
@@ -170,7 +176,7 @@ rewrite_sparsest(struct stream *s)
 	block_seal(b);
 	if ((b->live == 0 ? stream_drop_empty(s) : block_rewrite(b, NULL)) == 0)
 		return (STEP_MADE);
-	s->compaction->unreadable = true; /* a reader or the scrub reports why */
+	s->compaction->unreadable = true; /* a later read, or the scan for damage, reports why */
 	return (STEP_NONE_LEFT);
 }
 
@@ -263,7 +269,8 @@ compaction_stage(struct store *store)
 	return (RESULT_OK);
 }
 
-/* Asks for a checkpoint if a stream exceeds its bound, and the copy of its sparsest block fits. */
+/* Asks for a checkpoint, which compacts first, if a stream's files are too large for its messages
+ * and the disk has room to copy its sparsest block. */
 static void
 request_pass(struct store *store)
 {
@@ -282,7 +289,7 @@ request_pass(struct store *store)
 	}
 }
 
-/* Near the end of the disk, streams that do not change give up their garbage too. */
+/* On a nearly full disk, streams that do not change are compacted too. */
 void
 compaction_tend(struct store *store, struct mono now)
 {

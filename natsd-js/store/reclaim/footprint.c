@@ -178,7 +178,8 @@ footprint_landed(struct stream *s, uint64_t plain_bytes, uint64_t file_bytes)
 	s->compaction->packed_share = plain_bytes > 0 ? (double)file_bytes / (double)plain_bytes : 0;
 }
 
-/* Stops at a message that cannot be read. */
+/* The sequence before which the block's messages take about `bytes` of disk.  Stops early at a
+ * message that cannot be read. */
 static uint64_t
 end_within(struct block *b, uint64_t bytes)
 {

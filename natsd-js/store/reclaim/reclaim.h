@@ -12,50 +12,55 @@
 #include "natsd-js/store/block/block.h"
 
 struct compaction_pass {
-	uint64_t cut;	 /* that it precedes */
+	uint64_t cut;	 /* number of the checkpoint that this pass precedes */
 	uint64_t budget; /* bytes that it may still move into the write cache */
 };
 
-struct compaction { /* of one stream */
-	uint64_t cut;  /* whose pass has finished with it */
+struct compaction { /* the compaction state of one stream */
+	uint64_t cut;  /* compaction_pass.cut of the last pass that finished this stream */
 	bool merging;  /* blocks were rewritten: small neighbours are merged next */
-	bool deferred; /* the pass had no room for a block */
+	bool deferred; /* the pass left a block for later: no room, or a slow read */
 	bool unreadable;     /* a block could not be rewritten */
-	uint32_t last_block; /* later ones wait for the next pass, so that this one ends; 0: not begun */
-	double packed_share; /* of its blocks' bytes that their compressed files take; 0: its last checkpoint did not measure */
+	/*
+	 * Blocks with higher numbers wait for the next pass, so that this one ends; 0: not begun.
+	 */
+	uint32_t last_block;
+	double packed_share; /* compressed size / plain size of its blocks; 0: not measured */
 };
 
 struct rekey {
 	enum { REKEY_DONE, REKEY_REWRITING, REKEY_WRITING } state;
-	uint64_t uid, seq; /* where the pass goes on */
+	uint64_t uid, seq; /* the stream and sequence at which re-encryption continues */
 	struct mono next_at;
-	uint64_t cut; /* that writes the last of its blocks */
+	uint64_t cut; /* number of the checkpoint that writes the last re-encrypted block */
 };
 
-struct heap_use { /* by the subjects and small state of one owner */
-	uint64_t held;	  /* the most bytes since pages were last returned */
-	uint64_t recent;  /* the most since the last review */
-	uint64_t dropped; /* the subject cache's dropped_bytes at the last look */
+struct heap_use { /* the heap that one store's subjects and key-value state take */
+	uint64_t held;	  /* peak bytes since free pages were last returned to the system */
+	uint64_t recent;  /* peak bytes in the period that ends at review_at */
+	uint64_t dropped; /* subject_cache.dropped_bytes when it was last checked */
 	struct mono look_at, review_at;
 };
 
 struct store_reclaim {
 	struct heap_use heap;
-	_Atomic unsigned rekeying; /* The first owner counts the unfinished passes of all, and their bytes. */
+	/* In the first store only: how many stores are still re-encrypting, and the bytes
+	 * rewritten. */
+	_Atomic unsigned rekeying;
 	_Atomic uint64_t rekeyed_bytes;
 	struct rekey rekey;
-	struct mono tight_at; /* when streams are next held to the bound of a nearly full disk */
+	struct mono tight_at; /* on a nearly full disk: when to look for streams to compact again */
 	struct compaction_pass pass;
-	struct mono scrub_at; /* of the scrub's last step */
-	uint64_t scrub_uid, scrub_seq; /* where it goes on */
+	struct mono scrub_at; /* time of the last step of the background scan for damage */
+	uint64_t scrub_uid, scrub_seq; /* stream and sequence where the scan for damage continues */
 };
 
 /*
- * compaction_stage - a slice of the pass.
+ * compaction_stage - before a checkpoint: does one slice of compaction.
  * compaction_landed - the stream's checkpoint has succeeded; asks for another one if work is left.
  * compaction_leaves - about the bytes that the block would take without its removed messages.
- * compaction_run - how many small neighbours from blocks[at] on can become one block: 0, or at least 2.
- *	*bytes, which that reads, are at most those of one block.
+ * compaction_run - how many small blocks from index `at` on can be merged: 0, or at least 2.
+ *	*bytes is what the merge reads, at most one block's size.
  */
 enum result compaction_stage(struct store *);
 void compaction_landed(struct stream *);
@@ -63,32 +68,38 @@ uint64_t compaction_leaves(const struct block *);
 uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 
 /*
- * A checkpoint measures the files of a compressed stream when room is getting short.
- * footprint_to_measure - the bytes of its blocks before compression.  0: it would not be measured.
- * footprint_cut - the same, at the cut.  A stream that is not measured loses its earlier measure.
- * footprint_measure - on the checkpoint's thread: the bytes of their files.  0: unknown.
+ * A checkpoint measures the files of a compressed stream when disk space is getting short.
+ * footprint_to_measure - the size of the stream's blocks before compression; 0: no need to measure.
+ * footprint_cut - the same, as the checkpoint begins; with 0 it also drops the earlier measurement.
+ * footprint_measure - on the checkpoint thread: the size of the block files; 0: unknown.
  */
 uint64_t footprint_cut(struct stream *);
 uint64_t footprint_to_measure(const struct stream *);
 uint64_t footprint_measure(struct disk *below, int folder);
 void footprint_landed(struct stream *, uint64_t plain_bytes, uint64_t file_bytes);
 
-/* rewrite.c */
-/* block_rewrite - what lives in it stands in a block of another number; blocks_rewrite - what lives
- * in count neighbours, the first one blocks[at], in one.  -1: nothing changed. */
+/* Defined in rewrite.c. */
+/*
+ * block_rewrite - replaces a block by a new one with only its live messages.
+ * blocks_rewrite - does so for `count` blocks from index `at` on, merging them.  -1: nothing
+ *	changed.
+ */
 int block_rewrite(struct block *, struct err *);
 int blocks_rewrite(struct stream *, uint32_t at, uint32_t count, struct err *);
 
-/* rekey_begin - a pass starts at that time.  rekey_finish - ends it, if so many `cuts` include its last block. */
+/*
+ * rekey_begin - schedules the re-encryption of all blocks for that time.
+ * rekey_finish - ends it, if the `cuts` checkpoints completed so far have written its last block.
+ */
 void rekey_begin(struct store *, struct mono at);
 void rekey_finish(struct store *, uint64_t cuts);
 
-/* In each turn. */
+/* Background work, called in each turn: compaction, re-encryption, and the scan for damage. */
 void compaction_tend(struct store *, struct mono now);
 void store_rekey(struct store *, struct mono now);
 void store_scrub(struct store *, struct mono now);
 
-/* heap_tend - returns the pages of freed subjects and small state to the system. */
+/* heap_tend - returns the pages of freed subjects and key-value state to the system. */
 void heap_tend(struct store *, struct mono now);
 
 #endif

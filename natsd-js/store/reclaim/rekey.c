@@ -8,7 +8,7 @@
 #include "natsd-js/store/reclaim/reclaim.h"
 
 #define STEP_NS (20 * NS_PER_MS)
-#define SPEED 8u /* times the rate of the scrub */
+#define SPEED 8u /* re-encryption runs at this multiple of options.care_rate */
 #define BLOCKS_PER_STEP 16u
 
 static bool
@@ -49,7 +49,7 @@ next_block(struct store *store, struct rekey *r)
 	return (NULL);
 }
 
-/* The bytes that it has moved. */
+/* Re-encrypts at most one block, and returns its size in bytes. */
 static uint64_t
 step(struct store *store, struct rekey *r)
 {

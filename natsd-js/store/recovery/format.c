@@ -1,6 +1,7 @@
 /*
- * The store's format follows what its journal may hold (FORMAT, section 10).  It is raised before
- * the first series of a process, and lowered when closing has put all of the journal into files.
+ * The store's format version depends on what its journal may hold (store/FORMAT, section 10).  It
+ * is raised before a process writes its first series, a journal record that stands for several
+ * messages.  It is lowered again when closing has moved all of the journal into files.
  *
  * Opening raises nothing, so the previous release still opens the store after a failed start.
  */
@@ -50,7 +51,7 @@ format_tend(struct store *store)
 	if (checkpoint_runs(store) || !series_take_wish(store))
 		return;
 	if ((x = malloc(sizeof(*x))) == NULL)
-		return; /* the owner does without series */
+		return; /* the store keeps writing in the old format, which is only slower */
 	*x = (struct raising){ .errand = { .run = raising_run, .end = raising_end } };
 	x->store = store;
 	checkpoint_errand(store, &x->errand);

@@ -1,5 +1,6 @@
 /*
- * The replay of messages that went to their block before their commit, and have only heads in the journal.
+ * Replays messages that were written straight to their block, so that the journal has only their
+ * location.  A series is a run of such messages that share one journal record.
  */
 #include "config.h"
 
@@ -21,7 +22,7 @@ enum series_state {
 
 struct series_bytes {
 	struct record_bytes p;
-	uint8_t *loaded; /* to be freed */
+	uint8_t *loaded; /* the buffer, if it was read from a file; the caller frees it */
 };
 
 static bool
@@ -47,7 +48,7 @@ series_verify(const struct series *x, const struct record_bytes *p)
 	return (verified == x->bytes ? SERIES_ABSENT : SERIES_DAMAGED);
 }
 
-/* A second read decides, since the first may have been unlucky. */
+/* Data that does not verify is read a second time, in case the fault was transient. */
 static enum series_state
 series_read(const struct stream *s, const struct series *x, struct series_bytes *b, struct err *err)
 {
@@ -68,8 +69,9 @@ series_read(const struct stream *s, const struct series *x, struct series_bytes 
 /* ---- whether the last commit has its payloads ---- */
 
 /*
- * With an interval, a crash may have left payloads only in the page cache, and the next commit calls theirs durable.
- * A failure needs no handling here: the next checkpoint moves all replayed payloads to new files.
+ * With sync_interval, a crash may have left payloads only in the page cache, and the next commit
+ * would declare them durable, so their file is synced.  A failure needs no handling: the next
+ * checkpoint moves all replayed payloads to new files.
  */
 static void
 payloads_sync(struct stream *s, uint32_t block)
@@ -123,8 +125,8 @@ large_holds(struct store *store, const struct journal_entry *e)
 	struct large_head h;
 	struct series x;
 
-	/* What is in the files of a stream by now, or was in those of one that has gone, is not
-	 * where it was. */
+	/* If the stream is gone or a checkpoint has covered the record, its payload may have been
+	 * moved or deleted, so there is nothing to check. */
 	if (s == NULL || stream_is_offline(s) || e->commit <= s->point_commit)
 		return (true);
 	if (e->type == STORE_J_SERIES && series_parse(e, &x))
@@ -154,7 +156,7 @@ replay_large(struct stream *s, const struct journal_entry *e, struct err *err)
 	data = large_load(s->store, s->uid, &h, &r, err);
 	if (data == NULL && !large_is_absent(err))
 		return (-1);
-	/* The sequences before it, and, when its bytes are gone, its own. */
+	/* Record skipped sequences as lost, and this message too if its bytes are gone. */
 	if (data == NULL || h.seq > s->last_seq + 1)
 		replay_gap(s, data == NULL ? h.seq + 1 : h.seq);
 	result = data == NULL ? 0 : stream_apply_message(s, &r, err);

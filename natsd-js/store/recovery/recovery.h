@@ -9,83 +9,109 @@
 #include "natsd-js/store/core/stream.h"
 
 struct revival {
-	bool wanted; /* a stream may be offline */
+	bool wanted; /* some stream may be offline, so its files should be tried again */
 	struct mono at;
-	uint64_t failed_uid, readable_uid; /* the last streams with these results; 0: none */
+	/* The last offline streams whose trial read failed, and succeeded; 0: none. */
+	uint64_t failed_uid, readable_uid;
 };
 
 struct recovery {
 	struct revival revival;
 	struct seqset twins; /* the uids of folders whose streams have the name of another */
-	bool rotating; /* The first owner has yet to report the end of a key rotation. */
+	bool rotating; /* in the first store: the end of a key rotation is yet to be logged */
 	struct mono report_at;
 	bool catalogue_damaged, journal_damaged;
-	uint64_t failed_uid, failed_seq; /* the previous record of the journal was this failed message */
+	/* During replay: the message that the previous journal record marked as failed. */
+	uint64_t failed_uid, failed_seq;
 };
 
 struct stream_recovery {
-	uint64_t dropped_commit, dropped_seq; /* These begin as state_load's struct dropped_batch. */
-	uint32_t synced_block; /* the last one whose payloads the replay has synced */
-	char *read_up_to; /* The files of an offline stream can be read again up to this name; may be NULL. */
+	/*
+	 * The last commit and sequence of a damaged write to the state file (struct dropped_batch).
+	 */
+	uint64_t dropped_commit, dropped_seq;
+	uint32_t synced_block; /* number of the block file that the replay has synced last */
+	/*
+	 * For an offline stream: the last file that a trial read has found readable; may be NULL.
+	 */
+	char *read_up_to;
 };
 
-/* streams.c */
+/* Defined in streams.c. */
+/* stream_new - allocates a stream and adds it to the store.  NULL: no memory. */
 struct stream *stream_new(struct store *, uint64_t uid, int64_t created, struct str account,
-    struct str name); /* known to the store; NULL: no memory */
-void stream_free(struct stream *); /* and no longer known */
+    struct str name);
+void stream_free(struct stream *); /* also removes it from the store's tables */
 
-/* catalogue_load.c */
+/* Defined in catalogue_load.c. */
 int catalogue_load(struct store *, struct err *);
-/* catalogue_is_dead - of a stream of any owner: it was deleted, its folder may still be there. */
+/* catalogue_is_dead - whether the stream was deleted, though its folder may still exist.  It looks
+ * in all stores of the directory. */
 bool catalogue_is_dead(const struct store *, uint64_t uid);
-/* catalogue_is_twin - a folder of this uid was found, and another stream of its name.
- * catalogue_settle - after the journal. */
+/*
+ * catalogue_is_twin - whether this uid's folder holds a stream with the same name as another.
+ * catalogue_settle - after the replay: reports such duplicates that the journal has not resolved.
+ */
 bool catalogue_is_twin(const struct store *, uint64_t uid);
-/* catalogue_strays - after the journal: folders of no stream go to quarantine. */
+/* catalogue_strays - after the replay: quarantines the folders that belong to no stream. */
 void catalogue_strays(struct store *);
 /* store_quarantine - sets a file or folder aside under a new name. */
 int store_quarantine(struct store *, int dir, const char *name, const char *as, struct err *);
 void catalogue_settle(struct store *);
-/* catalogue_rebuild - from the folders of the streams; damaged: there was one. */
+/* catalogue_rebuild - rebuilds the list of streams from their folders.  `damaged`: the catalogue
+ * file was damaged, and not just missing. */
 int catalogue_rebuild(struct store *, bool damaged, struct err *);
 
-/* keys.c */
-/* store_coding_settle - when the coding is another one what comes goes to new files. */
+/* Defined in keys.c. */
+/* store_coding_settle - at opening: if the key or cipher has changed, directs new data to new
+ * files, and starts re-encrypting the old ones. */
 void store_coding_settle(struct store *);
 /* store_rotation_tend - in each turn: reports how far a change of key is, and forgets the old keys at its end. */
 void store_rotation_tend(struct store *, struct mono now);
 
-/* format.c */
-/* format_tend - in each turn: raises the store's format once this owner wants to write series.
- * format_lower - at the end, when the files of all streams hold everything.  0; -1. */
+/* Defined in format.c. */
+/*
+ * format_tend - in each turn: raises the store's format version once the store wants to write
+ *	STORE_J_SERIES records.
+ * format_lower - lowers it at closing, when nothing is left to replay.  Returns 0 or -1.
+ */
 void format_tend(struct store *);
 int format_lower(struct store *, struct err *);
 
-/* restore.c */
-/* restore_replay - what the journal says of it: it began, or (s) it is all there.
- * store_forget_hidden - opening: what was not ended goes. */
+/* Defined in restore.c. */
+/* restore_replay - replays the start of a restore, if the stream is NULL, or else its completion.
+ * store_forget_hidden - at opening: deletes the streams whose restore was not completed. */
 int restore_replay(struct store *, struct stream *, const struct journal_entry *, struct err *);
 void store_forget_hidden(struct store *);
 
-/* offline_probe.c */
+/* Defined in offline_probe.c. */
 void revival_tend(struct store *, struct mono now);
 
-/* payloads.c */
-bool large_holds(struct store *, const struct journal_entry *); /* as journal_replay wants it */
+/* Defined in payloads.c. */
+/* large_holds - whether the payload to which a journal record refers has reached its block file.
+ * false: the commit counts as never made. */
+bool large_holds(struct store *, const struct journal_entry *);
 int replay_large(struct stream *, const struct journal_entry *, struct err *);
 int replay_series(struct stream *, const struct journal_entry *, struct err *);
 
-/* recover.c */
+/* Defined in recover.c. */
 void stream_offline(struct stream *, const struct err *);
-int stream_recover(struct stream *, struct err *); /* from its files */
-void stream_settle(struct stream *);		   /* after the journal */
-void stream_replays(struct stream *, uint64_t commit); /* the journal has a record of it */
+int stream_recover(struct stream *, struct err *); /* loads the stream from its files */
+void stream_settle(struct stream *); /* after the replay: reconciles the stream with its files */
+/* stream_replays - notes that the replay has met a record of the stream in this commit. */
+void stream_replays(struct stream *, uint64_t commit);
 void replay_report(void *shared, bool damage, const char *text);
 void recovery_free(struct store *);
 int store_replay(struct store *, const struct journal_entry *, struct err *);
-void replay_gap(struct stream *, uint64_t seq); /* damage has swallowed the messages before this one */
-/* owner_of_entry - whose stream the record is about.
- * keep_replay - the files of natsd/kept/, before the journal.  carry_replay - options.carry, after it. */
+/* replay_gap - records the messages between the stream's last one and `seq` as lost. */
+void replay_gap(struct stream *, uint64_t seq);
+/*
+ * owner_of_entry - the store that owns the stream of a journal record.
+ * keep_replay - before the journal: replays the records saved in natsd/kept/ for unwritable
+ *	streams.
+ * carry_replay - after the journal: replays the commit that a crashed process left in shared
+ *	memory.
+ */
 struct store *owner_of_entry(struct store_shared *, const struct journal_entry *);
 int keep_replay(struct store *, struct err *);
 int carry_replay(struct store *, struct err *);

@@ -17,7 +17,7 @@
 #include "natsd-js/store/recovery/recovery.h"
 
 struct whole_stream {
-	struct stream stream; /* first: it is freed as the whole */
+	struct stream stream; /* must be first: freeing it frees the whole struct */
 	struct block_list blocks;
 	struct stream_sums sums;
 	struct stream_find find;
