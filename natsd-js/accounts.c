@@ -13,12 +13,13 @@
 
 #define UNLOAD_STEPS 64u
 
-struct loading { /* or unloading, of an account while the others are served */
+/* The progress of loading or unloading an account's streams, while other accounts are served. */
+struct loading {
 	struct js_account *account;
 	struct timer timer;
 	bool unloads;
-	struct fifo names; /* storage u8, name str16 */
-	bool awaits_first; /* that stream is loading its consumers */
+	struct fifo names; /* streams still to load, each as storage u8, name str16 */
+	bool awaits_first; /* the first stream in `names` is still loading its consumers */
 };
 
 static struct js_account *
@@ -56,7 +57,9 @@ loading_new(struct js_account *a, void (*slice)(struct timer *))
 	return (a->loading);
 }
 
-/* A reload arrives between turns, where nothing would end the slice. */
+/*
+ * A reload arrives between turns, where no step limit applies, so the slice gets a turn of its own.
+ */
 static void
 run_first_slice(struct loading *l)
 {
@@ -141,7 +144,9 @@ read_account_table(struct jetstream *js)
 			    STR_ARG(access->accounts[access->system_account].name));
 		if ((a = name_list_find(&js->accounts, str_of(name))) == NULL)
 			a = account_new(js, str_of(name));
-		/* A name that comes again has a new number, under which it subscribes anew. */
+		/*
+		 * An account that is added again has a new id, so it must load and subscribe anew.
+		 */
 		STEPS_UNIT(unload_at_once(a));
 		endpoints_close(&a->api);
 		id_table_remove(&js->account_by_id, a->id);
@@ -163,7 +168,7 @@ read_options(struct jetstream *js)
 	js->system = NULL;
 	for (size_t i = 0; i < access->naccounts; i++) {
 		if ((a = name_list_find(&js->accounts, access->accounts[i].name)) == NULL)
-			continue; /* until the front has given it a number */
+			continue; /* the front has not given the account an id yet */
 		a->configured = true;
 		a->limits = access->accounts[i].jetstream;
 		if (i == access->system_account)
@@ -188,7 +193,7 @@ pass_if_unserved(void *arg, struct stream *stored)
 	return ((a != NULL && (a->limits.enabled || a->loading != NULL)) || u->fn(u->arg, stored));
 }
 
-/* It spares the walk through the stores. */
+/* Compares counts only, so that callers can usually skip the walk through all stored streams. */
 static bool
 all_are_loaded(const struct jetstream *js)
 {
@@ -250,7 +255,7 @@ static bool
 warn_of_unserved(void *arg, struct stream *stored)
 {
 	(void)arg;
-	if (nkey_is(stream_account(stored), NKEY_ACCOUNT)) /* its JWT arrives later */
+	if (nkey_is(stream_account(stored), NKEY_ACCOUNT)) /* the account's JWT may arrive later */
 		return (true);
 	log_warn("JetStream does not serve the stored stream '" STR_FMT " > " STR_FMT "': that account is not "
 	    "configured, or has no JetStream", STR_ARG(stream_account(stored)), STR_ARG(stream_name(stored)));
@@ -292,7 +297,8 @@ load_streams(struct jetstream *js)
 			stream_each(l.lane->store, load_if_enabled, &l);
 }
 
-/* True: its streams have to be loaded. */
+/* Unloads a disabled account, and opens or closes its API subscription.  Returns true if its
+ * streams have to be loaded. */
 static bool
 follow_limits(struct js_account *a)
 {
@@ -333,7 +339,8 @@ js_accounts_configure(struct jetstream *js)
 
 /* ---- loading at a reload or a login ---- */
 
-/* Logins wait for SERVED, so the subscription goes ahead of it rather than with the next commit. */
+/* Tells the front that the account is ready.  Logins wait for this frame, so the API subscription
+ * is sent just before it, and not with the next commit. */
 static void
 report_served(struct js_account *a)
 {
@@ -383,7 +390,8 @@ struct listing {
 	unsigned storage;
 };
 
-/* Until all streams are listed, an account that is about to be loaded has a stopped timer. */
+/* Queues a stream's name if its account is about to be loaded.  Such an account has a struct
+ * loading whose timer is not set yet. */
 static bool
 list_stream(void *arg, struct stream *stored)
 {
@@ -409,7 +417,8 @@ list_streams(struct jetstream *js)
 			STEPS_UNIT(stream_each(lane->store, list_stream, &l));
 }
 
-/* only: NULL for all accounts that need it.  The first slice is loaded at once. */
+/* Loads the streams of account `only` in slices; with NULL, of all accounts that need it.  The
+ * first slice runs at once. */
 static void
 load_later(struct jetstream *js, struct js_account *only)
 {
@@ -458,7 +467,7 @@ js_accounts_want(struct jetstream *js)
 		stream_each(l->store, want_owner, js);
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void
 js_accounts_unload(struct jetstream *js)

@@ -6,12 +6,14 @@
 
 #include "natsd-js/serve/account.h"
 
-/* js_accounts_configure - follows the options and the account table. */
+/* js_accounts_configure - adds, loads and unloads accounts to match the options and the account
+ * table. */
 void js_accounts_configure(struct jetstream *);
-void js_accounts_unload(struct jetstream *); /* their streams */
-void js_accounts_free(struct jetstream *);   /* after that */
+void js_accounts_unload(struct jetstream *); /* takes all streams out of service */
+void js_accounts_free(struct jetstream *);   /* call after js_accounts_unload */
 
-/* js_account_update - follows the account table for one account, and tells the front when done. */
+/* js_account_update - applies one account's limits from the account table, and tells the front when
+ * the account is ready. */
 void js_account_update(struct jetstream *, uint32_t id);
 
 /* js_accounts_want - asks the front for the JWTs of accounts whose stored streams are not served. */

@@ -7,7 +7,9 @@
 #include "natsd-js/fault_log.h"
 #include "natsd-js/stream/account_limits.h"
 
-#define SETTLED_NS (10 * NS_PER_S) /* so that streams which hover at a limit count as one fault */
+/* How long usage must stay within a limit before that is logged, so that usage which hovers at the
+ * limit counts as one fault. */
+#define SETTLED_NS (10 * NS_PER_S)
 #define FULL_NS NS_PER_S
 #define CALM_NS (2 * NS_PER_S)
 
@@ -16,10 +18,10 @@ _Static_assert(FAULTS == LOGGED_FAULTS, "struct jetstream has a record for each"
 
 struct line {
 	const char *text;
-	int64_t after_ns; /* for which the change must have lasted */
+	int64_t after_ns; /* how long the condition must last before the line is logged */
 };
 
-/* The errors of the limits are nats-server's, which alerts may match. */
+/* The texts for exceeded limits are nats-server's, because operators' alerts may match them. */
 static const struct {
 	struct line begins, ends;
 } lines[FAULTS] = {
@@ -38,7 +40,7 @@ mib(uint64_t bytes)
 	return ((double)bytes / (1 << 20));
 }
 
-/* The rest of the volume is taken by the Raft log and by other programs. */
+/* Logs the error with the store's disk usage.  The Raft log and other programs are not included. */
 static void
 log_usage(const struct store *store, const char *text)
 {
@@ -74,7 +76,8 @@ log_change(struct jetstream *js, enum fault fault, bool is_present)
 		(is_present ? log_error : log_info)("JetStream %s", line->text);
 }
 
-/* A disk that is full only until the next message evicts others is no fault.  One that has refused a message, or stays full, is. */
+/* A full disk is logged only if a message was refused or the disk stays full, and not if evicting
+ * old messages makes room at once. */
 static void
 log_fullness(struct jetstream *js, const struct lane *files)
 {
@@ -105,6 +108,6 @@ fault_log_turn(struct jetstream *js)
 		return;
 	log_change(js, FILE_LIMIT, js_exceeds_limit(js, STORAGE_FILE));
 	log_change(js, READS_HANG, bounded_reads_are_stuck());
-	if (files->failure == NULL) /* a commit that fails has its own line */
+	if (files->failure == NULL) /* a failing commit is logged elsewhere */
 		log_change(js, WRITES_HANG, lane_is_stalled(files, js->now));
 }

@@ -17,9 +17,12 @@
 
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)
 
-#define COUNT_PATIENCE_NS (4 * NS_PER_S) /* then a page shows the last known num_pending */
-#define EVICTION_SHOWN_NS (3600 * NS_PER_S) /* as a problem */
-#define CONSUMER_ARRAYS 3u /* of a stream: ordinary consumers, direct ones, and their Raft groups */
+/* How long a report waits for exact num_pending counts before it shows the last known ones. */
+#define COUNT_PATIENCE_NS (4 * NS_PER_S)
+/* How long a stream is reported as a problem after a full disk made it evict messages. */
+#define EVICTION_SHOWN_NS (3600 * NS_PER_S)
+/* JSON arrays in a stream's report: ordinary consumers, direct consumers, and their Raft groups. */
+#define CONSUMER_ARRAYS 3u
 
 /* An array that is left out, with its key, unless it gets an element. */
 struct list {
@@ -33,7 +36,8 @@ struct stats {
 	uint64_t accounts, ha_assets, api_level, api_total, api_errors;
 };
 
-/* A report is a row of stages, each a walk that may pause.  Streams and consumers come and go meanwhile. */
+/* A monitoring report in progress.  It is written in stages, each of which may take several turns,
+ * so streams and consumers may be created and deleted meanwhile. */
 struct report {
 	struct jetstream *js;
 	const struct frame_query *query;
@@ -41,19 +45,19 @@ struct report {
 	int64_t begun_at;
 	unsigned stage;
 	struct name_walk walk;
-	bool pending; /* the item at which the walk stands is not finished */
+	bool pending; /* the stream at which `walk` stands is only partly written */
 
 	struct stats stats;
 	uint64_t streams, consumers, streams_led, consumers_led, messages, bytes;
 	char evicting[FAULT_TEXT_MAX]; /* the stream with the latest recent eviction; empty: none */
 	int64_t evicted_at;
-	char unknown_account[ACCOUNT_NAME_MAX + 1]; /* the last one among the faults */
-	struct list list; /* of the stage: faults, immovable assets or accounts */
+	char unknown_account[ACCOUNT_NAME_MAX + 1]; /* last one reported, to avoid repeats */
+	struct list list; /* the JSON array that the current stage fills */
 
-	uint32_t rank;		 /* among the enabled accounts */
-	bool in_account;	 /* its object is open, and ... */
-	struct list stream_list; /* ... this array in it */
-	unsigned array;		 /* of the open stream, which one is being written */
+	uint32_t rank;		 /* enabled accounts passed so far, for offset and limit */
+	bool in_account;	 /* an account's JSON object is open */
+	struct list stream_list; /* the open account's "stream_detail" array */
+	unsigned array; /* which of the current stream's CONSUMER_ARRAYS is being written */
 	struct list consumer_list;
 	struct name_walk consumer_walk;
 
@@ -292,7 +296,7 @@ begin_stream(struct report *r, struct js_stream *s)
 	r->array = 0;
 }
 
-/* s: NULL if it has been deleted meanwhile. */
+/* Writes the stream's consumers and closes its object.  s is NULL if it was deleted meanwhile. */
 static enum result
 finish_stream(struct report *r, struct js_stream *s)
 {
@@ -365,7 +369,8 @@ visit_account(struct report *r, const struct js_account *a)
 		name_walk_skip(&r->walk);
 }
 
-/* Accounts are never freed, but streams are. */
+/* A stream may be freed between slices, so it is looked up again by name.  Accounts are never
+ * freed. */
 static enum result
 write_accounts(struct report *r)
 {
@@ -409,7 +414,7 @@ write_fault(struct list *faults, const struct js_stream *s, const char *what, co
 	json_object_end(faults->j);
 }
 
-/* check_asset lists the states that concern a replica's log. */
+/* Reports faults of the stream's storage.  Faults of its Raft log are left to check_asset. */
 static void
 check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 {
@@ -447,7 +452,7 @@ check_consumer(struct list *faults, const struct js_consumer *c)
 	json_object_end(faults->j);
 }
 
-/* Once for an account, however many streams it has. */
+/* Reports a missing account only once, however many streams it has. */
 static void
 write_unknown_account(struct report *r, struct str name)
 {
@@ -493,7 +498,8 @@ check_asset(struct report *r, const struct asset *a)
 	json_object_end(faults->j);
 }
 
-/* If not, neither are its children. */
+/* Whether the query selects the account, stream or consumer at which the walk stands.  If not, the
+ * walk also skips what lies below it. */
 static bool
 is_asked_for(struct report *r)
 {
@@ -526,7 +532,7 @@ check_stored_account(void *report, struct str name)
 		write_unknown_account(r, name);
 }
 
-/* In a cluster, the assignments say what this server should serve. */
+/* Reports unknown accounts that have stored streams.  In a cluster, check_assets does that. */
 static enum result
 check_accounts(struct report *r)
 {
@@ -600,11 +606,12 @@ write_trouble(struct report *r)
 
 /* ---- the stages ---- */
 
-/* The details come last, so that the front finds the rest without passing over them. */
+/* The long "account_details" come last, so that the front finds the other members without scanning
+ * them. */
 static const struct stage {
-	uint32_t parts;			/* any of which asks for it */
+	uint32_t parts;			/* the stage runs if the query has any of these bits */
 	enum result (*write)(struct report *);
-	const char *list;		/* its array, which the next stage may continue */
+	const char *list; /* key of the stage's JSON array, which the next stage may continue */
 } stages[] = {
 	{ QUERY_STATS | QUERY_TOTALS, count_all, NULL },
 	{ QUERY_STATS, write_server_stats, NULL },

@@ -54,7 +54,8 @@ reload_check(const struct jetstream *js, const struct options *next, struct err 
 	return (check_limit(js, STORAGE_FILE, old->js_max_store, next->js_max_store, e));
 }
 
-/* The accounts of an operator have their limits from JWTs. */
+/* Whether the account has JetStream after the reload.  One that a JWT defines is not in the
+ * options. */
 static bool
 keeps_jetstream(const struct js_account *a, const struct options *next)
 {

@@ -11,12 +11,12 @@
 #include "natsd-js/stream/diagnosis.h"
 #include "natsd-js/trouble.h"
 
-#define LISTED_MAX 16u /* of each kind */
+#define LISTED_MAX 16u /* most findings of each kind that are listed; the rest are only counted */
 #define SUBJECT_TEXT_MAX (3 * QUERY_NAME_MAX + 32)
 
 struct troubled_server {
 	uint64_t id;
-	uint64_t groups, lagging; /* that it shares with this server; those in which it lags */
+	uint64_t groups, lagging; /* Raft groups shared with this server; those in which it lags */
 	uint64_t sole_streams;
 	char sole_example[SUBJECT_TEXT_MAX];
 };
@@ -50,7 +50,7 @@ write_finding(struct json_out *j, enum trouble_kind kind, const char *subject, c
 	json_object_end(j);
 }
 
-/* The format makes the subject. */
+/* Counts a finding, and lists it if it is among the first.  `fmt` names the affected object. */
 static void
 note(struct trouble *t, enum trouble_kind kind, const char *detail, const char *fmt, ...)
 {
@@ -109,7 +109,8 @@ begin(struct trouble *t)
 	return (RESULT_OK);
 }
 
-/* Health decides whether a group should have a leader by now.  One that changes its members has some that lag. */
+/* A missing leader is reported only if the health check fails too, which allows time for an
+ * election.  Lag is not counted while the group changes its members, when it is normal. */
 static void
 visit_replica(struct trouble *t, const struct replica *r)
 {
@@ -151,7 +152,8 @@ visit_sources(struct trouble *t, const struct js_stream *s)
 	}
 }
 
-/* false: its consumers are not visited.  Health lists a stream that is offline. */
+/* Returns false if the stream's consumers are to be skipped.  An offline stream is left to the
+ * health check. */
 static bool
 visit_stream(struct trouble *t, struct js_stream *s)
 {
@@ -262,7 +264,7 @@ visit_meta_group(struct trouble *t)
 	return (RESULT_OK);
 }
 
-/* ---- the sums ---- */
+/* ---- totals ---- */
 
 static void
 write_server(struct json_out *j, const struct cluster *cl, const struct troubled_server *s)

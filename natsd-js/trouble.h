@@ -26,7 +26,7 @@ enum trouble_kind {
 	TROUBLE_STUCK, TROUBLE_WAITS, TROUBLE_KINDS
 };
 
-struct trouble { /* zeroed, it is at its start */
+struct trouble { /* the state of a survey; zero it to begin */
 	struct jetstream *js;
 	struct json_out *j;
 	unsigned stage;
@@ -34,12 +34,13 @@ struct trouble { /* zeroed, it is at its start */
 	uint64_t counts[TROUBLE_KINDS];
 	struct troubled_server *servers;
 	size_t nservers, servers_room;
-	struct troubled_account *accounts; /* that have something held up, in the order of the walk */
+	/* Accounts with a stuck consumer or source, in the order of the walk. */
+	struct troubled_account *accounts;
 	size_t naccounts, accounts_room;
 };
 
-/* trouble_write - one slice.  RESULT_OK: the member is complete. */
+/* trouble_write - writes one slice of the JSON member "trouble".  RESULT_OK: it is complete. */
 enum result trouble_write(struct trouble *, struct jetstream *, struct json_out *);
-void trouble_free(struct trouble *); /* at any stage */
+void trouble_free(struct trouble *); /* also for an unfinished survey */
 
 #endif
