@@ -27,28 +27,38 @@ struct export_latency {
 };
 
 /*
- * An account: a number that is never used again, a name, and who subscribes in it.  Made once per
- * name, and as old as the front: one that left the configuration stays as an
- * empty shell.
+ * An account: a number that is never reused, a name, and its subscriptions.  It is made once per
+ * name and lasts as long as the process, even if a reload removes it from the configuration.
  */
 struct account {
 	uint32_t id;
 	struct trie *trie;
-	_Atomic uint32_t conns; /* bound to it, of all workers */
-	_Atomic uint32_t leftovers; /* conn/throttle.h; they are not among those */
-	_Atomic int64_t subs_logged_ns; /* rate of "maximum subscriptions exceeded" in the log */
-	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
-	_Atomic uint32_t leafs; /* the established leaf connections among those */
-	uint32_t leaf_news; /* the last of peer_leaf_news(); ROUTE_WORKER only */
-	struct hold_credit leaf_holds; /* for the pauses of all its leaf connections */
-	_Atomic int64_t remote_conns, remote_leafs; /* on other servers */
-	_Atomic uint64_t gateway_subs; /* in the trie, but not in monitoring's count */
+	_Atomic uint32_t conns; /* connections bound to this account, on all workers */
+	/* rate-limited connections whose client has closed but whose input is still being read
+	 * (conn/throttle.h); not counted in `conns` */
+	_Atomic uint32_t leftovers;
+	/* when "maximum subscriptions exceeded" was last logged, to limit how often that happens */
+	_Atomic int64_t subs_logged_ns;
+	/* Counts slow consumers per minute.  High 32 bits: the second at which the present minute
+	 * began.  Low 32 bits: the count since then. */
+	_Atomic uint64_t slow_minute;
+	_Atomic uint32_t leafs; /* established leaf connections; also counted in `conns` */
+	/* the state of its leaf connections that natsd-js was last told (FRAME_ACCOUNT_*), kept to
+	 * repeat it after a restart; only ROUTE_WORKER uses it */
+	uint32_t leaf_news;
+	/* limits how long publishers wait while its leaf nodes pause for a hand-over */
+	struct hold_credit leaf_holds;
+	_Atomic int64_t remote_conns, remote_leafs; /* its connections on other servers */
+	/* subscriptions from gateways: they are in the trie, but monitoring does not count them */
+	_Atomic uint64_t gateway_subs;
 	atomic_bool conns_event_due;
-	_Atomic uint32_t sweeps_wanted; /* request/surplus.c; 0: none is running */
-	_Atomic uint32_t responses; /* that it owes to other accounts */
+	/* requests to close connections above the account's limit (request/surplus.c); 0: no such
+	 * pass is running */
+	_Atomic uint32_t sweeps_wanted;
+	_Atomic uint32_t responses; /* open requests from other accounts that it has to answer */
 	struct export_latency *_Atomic latencies;
 	struct claimed *claimed; /* its JWT (claimed.h); NULL: none */
-	atomic_bool in_service;	 /* that JWT has reached all workers and natsd-js */
+	atomic_bool in_service;	 /* the JWT in `claimed` has reached all workers and natsd-js */
 	char name[ACCOUNT_NAME_MAX + 1];
 };
 
@@ -56,10 +66,12 @@ struct accounts {
 	struct account *global, *system; /* $G, and the system account, usually $SYS */
 	struct account *_Atomic *by_id;	 /* [ACCOUNTS_MAX] */
 	struct id_table by_name;
-	pthread_mutex_t lock; /* of by_name and account.claimed; the main thread reads the latter without it */
+	/* guards by_name and account.claimed; the main thread may read account.claimed without
+	 * it */
+	pthread_mutex_t lock;
 	pthread_mutex_t adding; /* held by the one thread that may change by_name */
-	_Atomic uint32_t highest;	 /* of the numbers in use */
-	struct account_table *table;	 /* the source of numbers; NULL in tests */
+	_Atomic uint32_t highest;	 /* the highest account number in use */
+	struct account_table *table;	 /* assigns the account numbers; NULL in tests */
 	struct qsbr *qsbr;
 };
 
@@ -74,18 +86,25 @@ void accounts_each(const struct accounts *, void (*fn)(struct account *, void *)
 /* accounts_find - by name; NULL: there is none.  Any thread. */
 struct account *accounts_find(struct accounts *, struct str name);
 
-/* accounts_named - finds or makes the account.  NULL: the reason.  Any thread. */
+/* accounts_named - finds or makes the account.  NULL: failed, see the err.  Any thread. */
 struct account *accounts_named(struct accounts *, struct str name, struct err *);
 
-/* accounts_name_system - renames $SYS, before any other account or thread exists.  0; -1. */
+/* accounts_name_system - renames $SYS; call it before any other account or thread exists.  Returns
+ * 0, or -1 on error. */
 int accounts_name_system(struct accounts *, struct str name, struct err *);
 
-/* accounts_use_table - takes numbers from the shared table from now on, so that accounts keep them
- * when the front restarts.  After accounts_name_system.  0; -1. */
+/*
+ * accounts_use_table - takes account numbers from the shared table from now on, so that accounts
+ * keep them when the front restarts.  Call it after accounts_name_system.  Returns 0, or -1 on
+ * error.
+ */
 int accounts_use_table(struct accounts *, struct account_table *, struct err *);
 
-/* account_latency - of the export with this subject; NULL: it was never tracked.  Any thread.
- * account_track_latency - the same, made if need be; NULL: no memory.  Main thread only. */
+/*
+ * account_latency - the latency histogram of the exported service with this subject; NULL: it was
+ * never tracked.  Any thread.
+ * account_track_latency - the same, made if need be; NULL: no memory.  Main thread only.
+ */
 struct export_latency *account_latency(const struct account *, struct str subject);
 struct export_latency *account_track_latency(struct account *, struct str subject);
 

@@ -42,7 +42,8 @@ claimed_new(const struct settings *s, enum trust_time when, struct str name, str
 	return (NULL);
 }
 
-/* Its issuer is the operator's own key, so a strict operator's account admits nobody. */
+/* The placeholder claims name the operator's identity key as their issuer.  An operator with strict
+ * signing key usage does not accept that key, so nobody can log in to the account then. */
 struct claimed *
 claimed_bootstrap(const struct settings *s)
 {
@@ -68,7 +69,7 @@ claimed_bootstrap(const struct settings *s)
 
 /* ---- mappings and exports ---- */
 
-/* Replaces {{account-hash()}}. */
+/* Replaces the placeholder {{account-hash()}} in *subject. */
 static int
 expand(struct claimed *c, struct str *subject, struct err *e)
 {
@@ -111,7 +112,8 @@ prepare_export(struct claimed *c, struct access_export *x)
 		x->latency_subject = STR_NONE;
 }
 
-/* They stand behind the account's own mappings, which therefore win. */
+/* Adds mappings from the JetStream API subjects with this domain to the plain ones, or the reverse
+ * if `outward`.  They follow the account's own mappings, which therefore win. */
 static int
 map_domain(struct claimed *c, const char *domain, bool outward)
 {
@@ -151,7 +153,8 @@ map_default_domain(struct claimed *c, const struct options *o)
 	return (domain.n == 0 ? 0 : map_domain(c, name, true));
 }
 
-/* Every account may import its own figures.  The system account's own exports come first. */
+/* Adds exports to the system account, so that every account can import its own CONNZ and STATZ.
+ * The exports in the JWT come first. */
 static int
 export_monitoring(struct claimed *c)
 {

@@ -1,8 +1,9 @@
 /*
  * claimed - one version of an account's JWT, ready for use.
  *
- * Immutable and counted.  The main thread makes it and puts it into the struct account; the
- * connections of the account hold it until they have been reviewed under the next one.
+ * It is immutable and reference-counted.  The main thread makes it and puts it into the struct
+ * account.  Each connection of the account holds a reference until its login has been checked
+ * against the next version.
  */
 #ifndef FRONT_ACCOUNT_CLAIMED_H
 #define FRONT_ACCOUNT_CLAIMED_H
@@ -23,31 +24,37 @@ struct claimed {
 };
 
 /*
- * claimed_new - from a token that trust_account() accepts for that name; with one reference.
- * NULL: the reason; *invalid then says whether the token was trusted, but its claims are invalid.
- * claimed_bootstrap - for a system account whose JWT is not available yet: no limits, no token.
+ * claimed_new - parses a JWT that trust_account() accepts for the account `name`; the caller gets
+ * one reference.  NULL: failed, see the err; *invalid is then true if the JWT was trusted but its
+ * claims are invalid.
+ * claimed_bootstrap - a placeholder without limits or token, for a system account whose JWT is not
+ * available yet.
  */
 struct claimed *claimed_new(const struct settings *, enum trust_time, struct str name,
     struct str token, bool *invalid, struct err *);
 struct claimed *claimed_bootstrap(const struct settings *);
 
-/* claimed_compile - its exports and mappings.  -1: a mapping is invalid, and left out. */
+/* claimed_compile - prepares the JWT's exports and mappings for use.  -1: a mapping is invalid and
+ * was left out, or there is no memory. */
 int claimed_compile(struct claimed *, const struct options *, struct err *);
 
-/* claimed_replace - the account's claims from now on; takes the reference.  NULL: it has none. */
+/* claimed_replace - gives the account new claims (NULL: none), and takes over the caller's
+ * reference to them. */
 void claimed_replace(struct accounts *, struct account *, struct claimed *);
 
 /* claimed_of - a reference to the account's present claims; NULL: it has none.  Any thread. */
 struct claimed *claimed_of(struct accounts *, const struct account *);
 struct claimed *claimed_hold(struct claimed *); /* NULL is fine */
-void claimed_release(struct claimed *);		/* likewise */
+void claimed_release(struct claimed *);		/* NULL is fine */
 
 bool claimed_expired(const struct claimed *);
 
-/* claimed_operator - who vouches for it under these settings, in time or not; NULL: nobody. */
+/* claimed_operator - the trusted operator that issued this JWT, whether or not either has expired;
+ * NULL: these settings have none. */
 const struct operator_claims *claimed_operator(const struct claimed *, const struct settings *);
 
-/* claimed_signer - as account_claims_signer(); NULL also if the account is not trusted. */
+/* claimed_signer - looks up `key` among the keys that may issue users of this account.  NULL: it is
+ * not one of them, or no trusted operator has issued the account. */
 const struct claim_signer *claimed_signer(const struct claimed *, const struct settings *,
     struct str key);
 

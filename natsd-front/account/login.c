@@ -111,7 +111,8 @@ check_issuer(struct login *l, const struct settings *s, const struct claimed *c,
 	return (login_review(l, s, c, e) == LOGIN_OK ? 0 : -1);
 }
 
-/* The local zone is the C library's, which follows $TZ.  -1: the zone is unknown. */
+/* Seconds since midnight in the named time zone; no name or "Local" means the C library's zone
+ * ($TZ).  -1: the zone is unknown. */
 static int
 second_of_day(struct str name, time_t now)
 {
@@ -180,7 +181,8 @@ restricts(const struct claim_permissions *p)
 	return (p->pub_allow.n + p->pub_deny.n + p->sub_allow.n + p->sub_deny.n > 0 || p->responses);
 }
 
-/* With room for the two denies of a callout account. */
+/* Converts "subject [queue]" entries, and leaves room for the two entries that
+ * access_deny_callout() may add. */
 static struct access_list
 list_of(struct strs entries, struct arena *arena)
 {

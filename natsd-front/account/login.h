@@ -17,18 +17,21 @@ struct login {
 	const char *name;
 	bool signed_nonce; /* the client has proved that it holds the key */
 	bool by_callout;
-	bool is_inherited; /* an earlier front has admitted it, so its operator may have expired */
-	uint32_t callout_account; /* with by_callout: the number of the service's account */
-	/* From login_admit() on: */
+	/* admitted before a hand-over, so an expired operator JWT is tolerated */
+	bool is_inherited;
+	uint32_t callout_account; /* if by_callout: the account of the auth callout service */
+	/* login_admit() sets the members below. */
 	bool bearer;
-	struct str scope_json; /* of its signing key */
-	int64_t expires;       /* by its JWT or its time window, in seconds; 0: never */
+	/* the scope (user template) of the key that signed the JWT, as JSON */
+	struct str scope_json;
+	/* Unix time in seconds at which its JWT or its permitted time of day ends; 0: never */
+	int64_t expires;
 };
 
 struct login_facts {
-	unsigned type; /* one bit of enum access_type */
+	unsigned type; /* the type of connection: one bit of enum access_type */
 	const char *ip;
-	bool proxied; /* by a trusted proxy */
+	bool proxied; /* the connection came through a trusted proxy */
 };
 
 enum login_verdict {
@@ -40,35 +43,45 @@ enum login_verdict {
 	LOGIN_SIGNER_CHANGED,
 };
 
-/* What a connection points at in place of a configured user. */
+/* The permissions and limits of a JWT user.  Its connection points at these in place of a
+ * configured user's. */
 struct login_terms {
 	struct auth_user user;
 	struct account_settings limits;
-	struct claimed *claimed; /* held; NULL in a configured account */
+	/* a reference to the account's JWT; NULL in a configured account */
+	struct claimed *claimed;
 	struct access_user said;
 	struct access_permissions permissions;
-	struct access_permissions granted; /* the same without the denials for an auth callout */
+	/* `permissions` without the denials that protect the auth callout's subjects */
+	struct access_permissions granted;
 	struct permit *permit;
 	struct arena arena;
 };
 
-/* login_new - verifies and validates the token, which takes time.  NULL: the reason. */
+/* login_new - parses a user JWT and verifies its signature, which is slow.  NULL: failed, see the
+ * err. */
 struct login *login_new(struct str token, struct err *);
-/* login_presume - the same without its signature, which the caller must verify later. */
+/* login_presume - like login_new, but the caller must verify the signature later. */
 struct login *login_presume(struct str token, struct err *);
 void login_free(struct login *); /* NULL is fine */
 
-/* login_admit - all checks of a new connection.  claimed: of the account that issued the user;
- * NULL only for an auth callout in the configuration file. */
+/*
+ * login_admit - makes all checks for a new connection.  The struct claimed is the JWT of the
+ * account that issued the user; it is NULL only if the auth callout of the configuration file did.
+ */
 enum login_verdict login_admit(struct login *, const struct settings *, const struct claimed *,
     const struct login_facts *, struct err *);
 
-/* login_review - an admitted user under other claims (NULL: deleted) or other settings. */
+/* login_review - whether an admitted user may stay after the settings or its account's JWT have
+ * changed.  A NULL struct claimed means that the account was deleted. */
 enum login_verdict login_review(const struct login *, const struct settings *,
     const struct claimed *, struct err *);
 
-/* login_terms_new - for a user that has passed, in the claimed or else in the configured account.
- * They borrow from the login and the settings.  NULL: the reason. */
+/*
+ * login_terms_new - computes the permissions and limits of an admitted user.  Its account is the
+ * struct claimed or, if that is NULL, `configured`.  The result borrows from the login and the
+ * settings.  NULL: failed, see the err.
+ */
 struct login_terms *login_terms_new(const struct login *, const struct settings *, struct claimed *,
     const struct account_settings *configured, struct err *);
 void login_terms_free(struct login_terms *); /* NULL is fine */
