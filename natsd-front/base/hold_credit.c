@@ -5,10 +5,11 @@
 #include <sys/param.h>
 
 #define SLICE_NS (100 * NS_PER_MS)
-#define COST 6 /* a slice is paid off after so many times its length */
+#define COST 6 /* each granted SLICE_NS of holding takes COST times as long to earn back */
 #define DEBT_MAX_NS (60 * NS_PER_S)
 
-/* Of the workers that draw at the same moment, one pays, and the others get its slice. */
+/* If several workers call at once, only one is charged for a new SLICE_NS, and all of them use
+ * it. */
 struct mono
 hold_credit_draw(struct hold_credit *credit, struct mono now)
 {

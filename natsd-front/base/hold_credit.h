@@ -1,9 +1,9 @@
 /*
- * hold_credit - bounds the time for which the announced pauses of other servers hold publishers
- * (link/pause.h): 12 s at once, and a sixth of the time in the long run.
+ * hold_credit - limits how long this server stops reading from publishers because a linked server
+ * has announced a pause (link/pause.h): 12 s at a stretch, and a sixth of the time in the long run.
  *
- * Only the time in which somebody is held counts, and once for all links that share the credit.
- * A zeroed credit is full.  Any thread.
+ * Time is charged only while a publisher is held back, and only once for all links that share the
+ * credit.  A zeroed credit is full.  Any thread.
  */
 #ifndef FRONT_BASE_HOLD_CREDIT_H
 #define FRONT_BASE_HOLD_CREDIT_H
@@ -17,7 +17,8 @@ struct hold_credit {
 	_Atomic int64_t granted_until_ns, full_at_ns;
 };
 
-/* hold_credit_draw - until when publishers may be held; ask again then.  In the past: not now. */
+/* hold_credit_draw - returns until when publishers may be held back; call it again then.  A time in
+ * the past means that the credit is used up. */
 struct mono hold_credit_draw(struct hold_credit *, struct mono now);
 
 #endif

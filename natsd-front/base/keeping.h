@@ -8,7 +8,7 @@
 
 enum keeping {
 	KEEP_IT,
-	UNKEPT_UNFINISHED, /* it is opening or closing */
+	UNKEPT_UNFINISHED, /* the connection is still opening, or is closing */
 	UNKEPT_CIPHER,
 	UNKEPT_KEY_UPDATE,
 	UNKEPT_TLS_PROXY,

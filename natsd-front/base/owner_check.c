@@ -9,7 +9,8 @@
 
 static _Thread_local unsigned running = OWNER_NOBODY;
 static _Thread_local int locks;
-static atomic_int threads; /* relaxed, so that it hides no race from ThreadSanitizer */
+/* running worker threads; accesses are relaxed, so that they hide no race from ThreadSanitizer */
+static atomic_int threads;
 
 void
 owner_note_turn(unsigned worker)

@@ -23,14 +23,17 @@
 #if defined(NATSD_KILLPOINTS) || defined(NATSD_SANITIZED)
 #define OWNER_CHECKS 1
 
-/* owner_note_turn - this thread runs that worker now, or OWNER_NOBODY.
+/*
+ * owner_note_turn - notes which worker this thread runs now, or OWNER_NOBODY.
  * owner_note_thread - 1: a worker's thread begins; -1: it ends.
- * owner_note_lock - 1: this thread has taken the lock of the links once more; -1: once less. */
+ * owner_note_lock - 1: this thread has taken the lock that guards the shared state of links; -1: it
+ * has released it.  Such calls may nest.
+ */
 void owner_note_turn(unsigned worker);
 void owner_note_thread(int change);
 void owner_note_lock(int change);
 
-/* For rules. */
+/* Conditions for OWNED(): this thread runs that worker now; it holds the links' lock. */
 bool owner_is(unsigned worker);
 bool owner_has_lock(void);
 
@@ -43,8 +46,9 @@ void owner_check(bool is_allowed, const char *part, const char *file, int line);
 #endif
 
 /*
- * OWNED - the address of the part.  The rule has no side effects, since it may not be evaluated.
- * The static analyser would take each pointer that a rule tests for one that can be NULL.
+ * OWNED - the address of the member `part`; checking builds abort unless `rule` is true.  Other
+ * builds do not evaluate the rule, so it must have no side effects.  It is hidden from the static
+ * analyser, which would assume that each pointer that it tests can be NULL.
  */
 #if OWNER_CHECKS && !defined(__clang_analyzer__)
 #define OWNED(rule, part) (owner_check(rule, #part, __FILE__, __LINE__), &(part))
@@ -52,12 +56,13 @@ void owner_check(bool is_allowed, const char *part, const char *file, int line);
 #define OWNED(rule, part) (&(part))
 #endif
 
-/* OWNED_CONST - for those who may only read the part. */
+/* OWNED_CONST - like OWNED, for read-only access. */
 #define OWNED_CONST(rule, part) ((const __typeof__(part) *)OWNED(rule, part))
 
 /*
- * What its owner changes only under the lock may be read by the owner, and by others under the lock.
- * OWNED_SHOWN - to read such a part.  OWNED_TO_CHANGE - to change it.
+ * For a member that only its owning worker changes, and only under the links' lock.
+ * OWNED_SHOWN - read access: for the owner, or for any thread that holds the lock.
+ * OWNED_TO_CHANGE - write access: for the owner while it holds the lock.
  */
 #define OWNED_SHOWN(worker, part) OWNED_CONST(owner_is(worker) || owner_has_lock(), part)
 #define OWNED_TO_CHANGE(worker, part) OWNED(owner_is(worker) && owner_has_lock(), part)
