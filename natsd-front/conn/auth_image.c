@@ -41,7 +41,8 @@ state_of(const struct conn *c)
 	return (c->state == CONN_AUTHENTICATING ? IMAGE_LOGIN_RECHECKED : IMAGE_LOGIN_PASSED);
 }
 
-/* A leaf node is bound to its account later, and its kind checks that. */
+/* The account of a leaf connection is not compared here: it is bound after the login, and the leaf
+ * code checks it. */
 bool
 auth_still_holds(const struct conn *c)
 {
@@ -78,7 +79,7 @@ auth_pack(const struct conn *c, struct image_out *out)
 	    .admitted_jwt = l != NULL ? l->user.jwt.token : STR_NONE, .callout_account = l != NULL ? l->callout_account : 0 });
 }
 
-/* A text may hold zero bytes. */
+/* Not strndup(), since the text may contain NUL bytes.  False: no memory. */
 static bool
 copy(struct json_text *to, struct str from)
 {
@@ -120,7 +121,8 @@ decide_again(struct conn *c, const struct image_login *r)
 		auth_recheck(c);
 	else
 		auth_presume(c);
-	if (c->state != CONN_CLOSING && c->account->id != r->account && c->link == NULL) /* a leaf node is bound later */
+	/* a leaf connection is bound to its account later */
+	if (c->state != CONN_CLOSING && c->account->id != r->account && c->link == NULL)
 		auth_refuse(c);
 }
 
@@ -138,7 +140,9 @@ auth_unpack(struct conn *c, const struct image_login *r, struct err *e)
 	if (r->state != IMAGE_LOGIN_AWAITED)
 		decide_again(c, r);
 	if (auth_is_admitted(c) && conn_listener(c)->auth.required)
-		c->flags |= CONN_CONNECTED; /* or a CONNECT as another user would keep the subscriptions of this one */
+		/* without this flag, a CONNECT as another user would keep this user's
+		 * subscriptions */
+		c->flags |= CONN_CONNECTED;
 	if (c->state == CONN_OPEN)
 		auth_settle(c);
 	return (c->state == CONN_CLOSING || !auth_is_admitted(c) || audit_add(c) == 0 ? 0 : err_set(e, "no memory"));

@@ -12,15 +12,15 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/auth_jwt.h"
 
-#define LOOK_AGAIN_S 3600 /* at the latest, since the wall clock may be set */
+#define LOOK_AGAIN_S 3600 /* expiry is checked at least this often, since the wall clock may jump */
 
 struct connect_job {
-	struct login_job base; /* first */
+	struct login_job base; /* must be first, for casts */
 	const struct settings *held;
 	struct secret token, nonce;
 	uint8_t sig[NKEY_SIG_BYTES];
 	bool has_sig;
-	/* Of auth_jwt_verify(): */
+	/* Only auth_jwt_verify() sets the members below. */
 	bool needs_sig;
 	void (*audited)(struct worker *, struct handle, bool passed);
 };
@@ -109,7 +109,7 @@ set_expiry(struct conn *c)
 	int64_t now_ns = wall_now().ns, at = sooner(jwt_now() + LOOK_AGAIN_S, c->jwt->login->expires);
 
 	if (c->jwt->job != NULL || c->state == CONN_CLOSING || (c->flags & CONN_SUBS_OVER) != 0)
-		return; /* due_at has another meaning */
+		return; /* in these cases c->due_at is in use for another deadline */
 	if (account != NULL)
 		at = sooner(at, account->jwt.expires);
 	c->due_at = mono_add_ns(mono_now(), at * NS_PER_S > now_ns ? at * NS_PER_S - now_ns : 0);
@@ -203,7 +203,7 @@ login_job_refuse(struct login_job *job, struct conn *c)
 	job_drop(job);
 }
 
-/* NULL: the connection is refused. */
+/* Checks the login, and returns its permissions and limits.  NULL: the connection was refused. */
 static struct login_terms *
 examine(struct conn *c, struct login *l)
 {
@@ -364,9 +364,10 @@ auth_jwt_connect(struct conn *c)
 		(void)login_job_start(&job->base, c);
 }
 
-/* ---- inherited connections ---- */
+/* ---- connections taken over from the previous front ---- */
 
-/* With operators, the account's claims say who may issue a user, and every change of them is reviewed. */
+/* Always true in operator mode: there the account's JWT names the valid issuers, and logins are
+ * checked again whenever it changes. */
 bool
 auth_jwt_has_issuer(const struct login *l, const struct options *o)
 {
@@ -374,7 +375,7 @@ auth_jwt_has_issuer(const struct login *l, const struct options *o)
 	    strcmp(l->issuer, o->callout_issuer) == 0 && l->user.jwt.issuer_account.n == 0));
 }
 
-/* Takes the login over. */
+/* Admits or refuses a login whose signatures are not verified yet.  Takes ownership of `l`. */
 static void
 admit_presumed(struct conn *c, struct login *l)
 {
@@ -484,7 +485,7 @@ auth_jwt_review(struct conn *c)
 		auth_unbind(c);
 }
 
-/* Permissions do not count. */
+/* Whether both settings have the same users and credentials; permissions are not compared. */
 static bool
 same_users(const struct settings *old, const struct settings *s)
 {
@@ -509,7 +510,8 @@ verifies(const struct settings *s)
 	return (s->o.tls != NULL && s->o.tls->verify);
 }
 
-/* The callout is not asked again: its decision stands as long as what it was based on. */
+/* Whether a reload invalidates the auth callout's decision on this connection.  The service is not
+ * asked again, so its decision stands unless a setting that it could depend on has changed. */
 static bool
 outdates_callout(const struct conn *c, const struct settings *old, const struct settings *s, bool changed)
 {

@@ -13,24 +13,28 @@
 
 struct auth MEMBERS(
 	KEPT(struct connect_options said, login)
-	DERIVED(struct json_text uid_user) /* whom its uid made it; empty: nobody */
-	TRANSIENT(const struct auth_job *job) /* under way; NULL: none */
-	KEPT(bool connecting, login.state) /* CONNECT is not done with */
+	/* the user that the peer's Unix uid was mapped to; empty: none */
+	DERIVED(struct json_text uid_user)
+	TRANSIENT(const struct auth_job *job) /* the check at a helper thread; NULL: none */
+	KEPT(bool connecting, login.state) /* a CONNECT is still being decided */
 	DERIVED(bool has_signed) /* let in as an nkey user */
-	KEPT(char nonce[NONCE_TEXT], login.nonce) /* "": none */
+	/* the nonce that the client has to sign; "": none */
+	KEPT(char nonce[NONCE_TEXT], login.nonce)
 	KEPT(char proxy[NKEY_PUBLIC_TEXT], login.proxy) /* key of the trusted proxy; "": none that is known */
 );
 
-/* auth_decision_of - what the settings in use say of its credentials. */
+/* auth_decision_of - looks up the connection's credentials in the present settings. */
 void auth_decision_of(const struct conn *, struct auth_decision *);
 
-/* auth_is_presumable - that decision admits it without an auth callout, if a hash or signature passes. */
+/* auth_is_presumable - like auth_decision_of; true if the connection would be admitted without an
+ * auth callout, assuming that its password hash or signature passes. */
 bool auth_is_presumable(const struct conn *, struct auth_decision *);
 
 /*
- * For an inherited connection with a struct auth; both may refuse it.
- * auth_presume - it becomes its user without an event, as if a hash or signature had passed.
- * auth_recheck - it is the user that it names while a helper checks that, as after a reload.
+ * For a connection from the previous front that has a struct auth; both may refuse it.
+ * auth_presume - logs it in without a connect event, as if its hash or signature had passed.
+ * auth_recheck - treats it as the user that it names while a helper thread checks the credentials,
+ * as after a reload.
  */
 void auth_presume(struct conn *);
 void auth_recheck(struct conn *);

@@ -11,10 +11,13 @@
 #include "natsd-front/conn/handshake.h"
 
 struct cert_audit {
-	struct tls_handshake hs; /* first; ocsp/peer_check.h knows only handshakes.  Its tls has only the path and the name */
+	/* Must be first.  A stand-in, since ocsp/peer_check.h only takes handshakes; hs.tls has
+	 * only `path` and `expected_name`. */
+	struct tls_handshake hs;
 	struct tls_ocsp_peer ocsp;
 	void (*done)(struct worker *, struct handle, bool);
-	struct str leaf, issuers; /* in der */
+	/* the peer's certificate and its intermediates; both point into der[] */
+	struct str leaf, issuers;
 	char der[];
 };
 
@@ -46,7 +49,8 @@ drop(struct helper_job *job)
 	tls_handshake_free((struct tls_handshake *)job, false, NULL);
 }
 
-/* True: the job comes back once more. */
+/* Passes the job to the main thread for an OCSP check, if one is due.  True: it was passed, and
+ * on_back() will be called again. */
 static bool
 check_revocation(struct cert_audit *a, struct worker *w)
 {

@@ -1,7 +1,7 @@
 /*
- * cert_audit - the audit's proof for the client certificate of an inherited connection (login_audit.h): the checks of a
- * handshake, except that the client signs nothing and that dates do not count.  A helper verifies the chain, and with
- * ocsp_peer the main thread then looks for a revocation.
+ * cert_audit - verifies the peer's certificate again after a hand-over (login_audit.h).  The checks
+ * are those of a TLS handshake, except that the peer signs nothing and that dates are ignored.  A
+ * helper thread verifies the chain; with ocsp_peer the main thread then checks for revocation.
  */
 #ifndef FRONT_CONN_CERT_AUDIT_H
 #define FRONT_CONN_CERT_AUDIT_H
@@ -14,7 +14,7 @@
 struct conn;
 struct worker;
 
-/* cert_audit_is_needed - it has a certificate, and its listener verifies those. */
+/* cert_audit_is_needed - the peer has a certificate, and the options say to verify it. */
 bool cert_audit_is_needed(const struct conn *);
 
 /* cert_audit_start - done() is called on the worker, also if the connection has gone.  False: no memory. */

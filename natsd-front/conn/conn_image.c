@@ -27,8 +27,9 @@ conn_is_link(const struct conn *c)
 }
 
 /*
- * One that was chosen for closing during its WebSocket upgrade stays chosen.  A gateway pings while its password is still
- * being checked, and the successor would presume that password.
+ * `pinging` alone is not enough.  A link may have been marked for closing (CONN_RETIRING) during
+ * its WebSocket upgrade.  And a gateway pings while its password is still being checked
+ * (CONN_PENDING); the next front would take that password as verified.
  */
 bool
 conn_is_established_link(const struct conn *c)
@@ -62,14 +63,15 @@ needs_tls(const struct conn *c)
 	return (conn_is_link(c) || c->ws != NULL ? conn_tls_terms(c).options != NULL : opening_needs_tls(c));
 }
 
-/* What its listener or remote requires now, as far as that shows without a signature. */
+/* Checks the connection against the present TLS options of its listener or remote, as far as that
+ * is possible without verifying a signature. */
 static enum keeping
 judge_tls(const struct conn *c)
 {
 	struct tls_terms terms = conn_tls_terms(c);
 	const struct tls_peer *peer = c->tls != NULL ? c->tls->peer : NULL;
 
-	if (c->tls == NULL) /* a client certificate may be the only login */
+	if (c->tls == NULL) /* a required client certificate may be the only authentication */
 		return (needs_tls(c) ? UNKEPT_PLAIN : KEEP_IT);
 	if (terms.options == NULL)
 		return (KEEP_IT);
@@ -89,7 +91,8 @@ is_established(const struct conn *c)
 	    (!conn_is_link(c) || conn_is_established_link(c)));
 }
 
-/* A link that stays in the middle of a KeyUpdate would otherwise close all connections after the commit point. */
+/* A link in the middle of a TLS KeyUpdate is reported here, while the hand-over can still be
+ * cancelled.  If it failed to leave OpenSSL later, all connections would have to be closed. */
 enum keeping
 conn_keeping(const struct conn *c)
 {
@@ -127,7 +130,7 @@ address_of(uint8_t family, const uint8_t *address)
 	return ((struct str){ (const char *)address, family == AF_INET ? IPV4_BYTES : family == AF_INET6 ? IPV6_BYTES : 0 });
 }
 
-/* A message that waits for a thousand subscribers is in the image once. */
+/* Saves the unsent output.  A buffer that several connections share is saved only once. */
 static void
 pack_output(const struct out *queue, struct image_out *out)
 {
@@ -175,7 +178,7 @@ conn_pack_input(const struct conn *c, struct image_out *out)
 
 /* ---- unpacking ---- */
 
-/* Anything but an IP address leaves both as they are. */
+/* Leaves *family and `address` unchanged unless `from` is an IPv4 or IPv6 address. */
 static void
 take_address(struct str from, uint8_t *family, uint8_t address[IPV6_BYTES])
 {
@@ -225,7 +228,7 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	if ((c = adopt(w, &a, r->listener == IMAGE_DIALLED)) == NULL)
 		return (NULL);
 	w->not_upgraded += conn_awaits_upgrade(c);
-	c->waits_write = true; /* so that no amount of output is written early */
+	c->waits_write = true; /* keeps output off the socket until conn_inherited_begin() */
 	c->started = r->started;
 	c->active_in = r->active_in;
 	c->ping_at = r->ping_at;
@@ -238,7 +241,8 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	return (take_proxied(c, r) == 0 ? c : NULL);
 }
 
-/* An honest front has decided likewise before the commit point, with the same options. */
+/* The previous front has made the same decision with the same options.  It is repeated because the
+ * state that was handed over is not trusted. */
 static void
 close_unless_kept(struct conn *c)
 {
@@ -252,7 +256,7 @@ close_unless_kept(struct conn *c)
 	conn_close(c, why >= UNKEPT_LOGIN ? REASON_AUTH_FAILURE : REASON_TLS_HANDSHAKE);
 }
 
-/* The counters are set after the login, since they count for its account. */
+/* The counters are restored only after the login, so that they count for the right account. */
 int
 conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 {
@@ -283,7 +287,10 @@ hold_message(void *ctx, const struct parser_pub *p)
 	return (PARSER_HOLD);
 }
 
-/* The line passes this front's checks too, but a pedantic client has had its warning about the subject. */
+/*
+ * Parses the line of a half-received PUB or HPUB again, so that it passes this front's checks too.
+ * Pedantic mode is off meanwhile, since the previous front has sent any warning about the subject.
+ */
 static void
 check_line_again(struct conn *c)
 {

@@ -11,16 +11,17 @@
 #include "natsd-front/image/members.h"
 #include "natsd-front/tls/tls.h"
 
-#define BATCH_BYTES ((size_t)128 << 10) /* of plain output in one chunk */
+#define BATCH_BYTES ((size_t)128 << 10) /* most output that is compressed into one chunk */
 
 struct conn_s2 MEMBERS(
 	KEPT(enum s2_level level, s2.level)
 	KEPT(size_t packed, s2.packed) /* bytes at the front of c->out that are compressed */
-	KEPT(size_t stands_for, s2.stands_for) /* their size before */
+	/* the size of the chunk in `packed` before compression */
+	KEPT(size_t stands_for, s2.stands_for)
 	KEPT(struct s2_reader reader, s2.has_begun)
 	DERIVED(struct buf in, plain)
-	KEPT(struct str undecoded, s2.undecoded) /* the end of `in` */
-	KEPT(struct str untaken, s2.decoded) /* the end of `plain` */
+	KEPT(struct str undecoded, s2.undecoded) /* the tail of `in` that is not decompressed yet */
+	KEPT(struct str untaken, s2.decoded) /* the tail of `plain` that is not parsed yet */
 );
 
 /* NULL: no memory. */
@@ -84,7 +85,7 @@ conn_s2_read(struct conn *c)
 	return (n);
 }
 
-/* A peer that has not logged in needs room for CONNECT only. */
+/* Until the peer has logged in, a chunk may be little larger than a CONNECT. */
 static int
 decode_chunk(struct conn *c, struct err *e)
 {
@@ -99,7 +100,7 @@ decode_chunk(struct conn *c, struct err *e)
 	return (rc);
 }
 
-/* An idle link keeps no buffers. */
+/* Frees the buffers when the input is used up, so that an idle link holds none. */
 bool
 conn_s2_holds(struct conn *c)
 {
@@ -168,7 +169,7 @@ conn_s2_write(struct conn *c, size_t max)
 	return (s->packed == 0 ? (ssize_t)s->stands_for : 0);
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 size_t
 conn_s2_fixed_output(const struct conn *c, size_t *plain)

@@ -18,10 +18,12 @@
 #include "natsd-front/websocket/reader.h"
 
 #define READ_BYTES (TLS_READ_BYTES + TLS_RECORD_BYTES) /* all plaintext of one TLS read */
-#define BATCH_BYTES ((size_t)256 << 10)		       /* copied or compressed at a time */
-#define SHORT_FRAME (60 << 10) /* has a 16-bit length, even if compression enlarges it */
+/* most output copied or compressed at a time */
+#define BATCH_BYTES ((size_t)256 << 10)
+/* bytes of payload that fit a 16-bit frame length, even if compression enlarges them */
+#define SHORT_FRAME (60 << 10)
 #define COMPRESS_ABOVE 64u
-#define PONGS_MAX 4096u /* bytes; beyond it only the latest ping is answered */
+#define PONGS_MAX 4096u /* bytes of queued pongs; beyond that only the latest ping is answered */
 
 struct conn_ws_room {
 	struct ws_codec codec;
@@ -33,14 +35,17 @@ enum close_frame { CLOSE_NOT_DUE, CLOSE_DUE, CLOSE_SENT };
 
 struct conn_ws MEMBERS(
 	KEPT(struct ws_reader reader, ws_input)
-	KEPT(struct str input, ws_input.frames) /* not yet decoded; in the worker's buffer, or in kept */
+	/* frames not yet decoded; points into the worker's read buffer, or into `kept` */
+	KEPT(struct str input, ws_input.frames)
 	DERIVED(char *kept)
-	KEPT(enum ws_event end, ws_input.end) /* WS_EVENT_NONE while frames may follow */
+	/* how the input has ended; WS_EVENT_NONE while frames may follow */
+	KEPT(enum ws_event end, ws_input.end)
 
 	KEPT(size_t framed, ws.framed) /* bytes at the front of c->out that are ready for the wire */
-	KEPT(bool masks, ws.unmasked) /* we are the client */
+	KEPT(bool masks, ws.unmasked) /* we mask our frames, as the WebSocket client */
 	KEPT(struct buf pongs, ws.pongs)
-	TRANSIENT(enum close_frame close) /* its payload is reader.control */
+	/* state of our close frame, whose payload is in reader.control */
+	TRANSIENT(enum close_frame close)
 
 	KEPT(char *cookies[WS_COOKIES], ws.jwt_cookie)
 	KEPT(char *forwarded_for, ws.forwarded_for)
@@ -68,7 +73,7 @@ conn_ws_room_free(struct conn_ws_room *room)
 	free(room);
 }
 
-/* Returns what read(2) did; under TLS *plain may be empty even so. */
+/* Returns the result of read(2).  Under TLS, *plain may be empty although bytes were read. */
 static ssize_t
 read_plain(struct conn *c, struct str *plain)
 {
@@ -129,7 +134,8 @@ begin_framing(struct conn *c, const struct ws_upgrade *u)
 	return (copy_text(&c->ws->forwarded_for, u->forwarded_for));
 }
 
-/* end: of the head in `held`, or 0.  Returns NULL or why the connection ends. */
+/* Answers the HTTP upgrade request in `held`.  `end` is the length of its header, or 0 if that is
+ * incomplete.  Returns NULL, or the reason to close the connection. */
 static const char *
 answer(struct conn *c, struct str held, size_t end, struct ws_upgrade *u)
 {
@@ -272,7 +278,8 @@ set_reader_limits(struct conn *c)
 	struct ws_reader *r = &c->ws->reader;
 
 	r->inflated_max = c->max_payload > 0 ? (uint64_t)c->max_payload : INT32_MAX;
-	if (c->link != NULL && !c->parser.connect_only) /* it sends its backlog as one message */
+	/* another server sends all its pending output as one WebSocket message */
+	if (c->link != NULL && !c->parser.connect_only)
 		r->inflated_max = INT32_MAX;
 	r->is_resumable = c->kind->pack != NULL && (c->tls == NULL || tls_can_detach(c->tls));
 }
@@ -322,13 +329,14 @@ conn_ws_check_end(struct conn *c)
 	conn_log(c, LOG_LVL_ERROR, "read error: %.*s", ws->reader.control.n - 2,
 	    ws->reader.control.data + 2);
 	worker_publish(c->worker);
-	conn_flush(c); /* nothing is written after a read error */
+	conn_flush(c); /* now, since closing for a read error writes nothing */
 	conn_close(c, REASON_READ_ERROR);
 }
 
 /* ---- writing ---- */
 
-/* nats.go drops its connection at a 64-bit frame length above eight times max_payload. */
+/* Bytes of output for the next frame.  They are limited because nats.go disconnects at a frame with
+ * a 64-bit length above eight times max_payload. */
 static size_t
 next_bytes(const struct conn *c)
 {
@@ -409,7 +417,8 @@ conn_ws_write(struct conn *c)
 		errno = ENOMEM;
 		return (-1);
 	}
-	saved = before > c->out.pending ? before - c->out.pending : 0; /* by compression */
+	/* bytes that compression has saved */
+	saved = before > c->out.pending ? before - c->out.pending : 0;
 	if ((n = conn_write_raw(c, ws->framed)) < 0)
 		return (-1);
 	ws->framed -= (size_t)n;
@@ -422,7 +431,7 @@ conn_ws_unwritten(const struct conn *c)
 	return (c->ws->pongs.len > 0 || c->ws->close == CLOSE_DUE);
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 void
 conn_ws_closing(struct conn *c)
@@ -461,7 +470,7 @@ conn_ws_free(struct conn *c)
 	free(ws);
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 void
 conn_ws_pack(const struct conn *c, struct image_out *out)

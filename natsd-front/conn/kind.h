@@ -23,7 +23,8 @@ struct permit;
 struct sub;
 struct worker;
 
-#define WRITE_LATER (-2) /* the subscription takes the message, and gets it from a stream */
+/* result of write_msg: the message counts as taken, but a stream will deliver it later */
+#define WRITE_LATER (-2)
 
 struct tls_terms { /* both NULL: no TLS is configured */
 	struct tls_context *context;
@@ -32,9 +33,9 @@ struct tls_terms { /* both NULL: no TLS is configured */
 
 struct conn_kind {
 	const char *name;	/* in the log and in events: "Client" */
-	enum msg_source source; /* of the messages it publishes */
+	enum msg_source source; /* the source with which its published messages are marked */
 	enum parser_kind verbs;
-	const struct parser_ops *ops; /* their context is the struct conn */
+	const struct parser_ops *ops; /* parser callbacks; their context is the struct conn */
 
 	/*
 	 * A protocol other than NATS parses for itself, like parser_feed(), and sets conn->wants.
@@ -42,32 +43,40 @@ struct conn_kind {
 	 */
 	size_t (*feed)(struct conn *, const uint8_t *, size_t n, enum parser_end *);
 
-	/* Opening, in this order. */
+	/* Called while a connection opens, in this order. */
 	void (*greet)(struct conn *);	      /* write the server's first line */
 	void (*refuse)(struct conn *);	      /* there are too many connections: say so, close */
 	void (*opened)(struct conn *);	      /* PROXY header and TLS handshake are done */
-	void (*authenticated)(struct conn *); /* also after a reload */
-	void (*connected)(struct conn *);     /* a login that waited for a helper may go on */
+	void (*authenticated)(struct conn *); /* it has logged in; also called after a reload */
+	void (*connected)(struct conn *);     /* a login that had to wait has passed */
 
 	/* Delivery.  write_msg returns the size of the body as written, WRITE_LATER, or -1. */
 	ssize_t (*write_msg)(struct delivery *, struct sub *);
 	void (*write_no_responders)(struct sub *, struct str subject, struct str reply);
-	void (*drop_sub)(struct conn *, struct sub *); /* it reached its limit */
-	void (*confirmed)(struct conn *);	       /* see deliver/confirm.h */
+	/* the subscription has reached its limit of messages */
+	void (*drop_sub)(struct conn *, struct sub *);
+	/* its queue messages have reached their receivers on other workers, so a waiting PONG may
+	 * be sent (deliver/confirm.h) */
+	void (*confirmed)(struct conn *);
 
 	void (*ping_due)(struct conn *);
 	void (*slow)(struct conn *); /* it was counted as a slow consumer */
 	void (*permit_moved)(struct conn *, const struct permit *from);
 	void (*reloaded)(struct conn *);
-	void (*peer_closed)(struct conn *); /* of a client: it has become a leftover (throttle.h) */
-	void (*departs)(struct worker *, const struct local_move *); /* only a route: it takes the record (move.h) */
+	/* a rate-limited client has closed, and only its remaining input is read (throttle.h) */
+	void (*peer_closed)(struct conn *);
+	/* routes only: passes a connection that changes its worker to the new one (move.h) */
+	void (*departs)(struct worker *, const struct local_move *);
 	void (*lame_duck)(struct conn *);
 	void (*end)(struct conn *); /* it is closed; account, user and counters are still valid */
 
-	/* Writes its records for the next front, and changes nothing.  NULL: this kind is closed instead. */
+	/* Saves the connection for the next front, without changing it.  NULL: connections of this
+	 * kind are closed in a hand-over. */
 	void (*pack)(const struct conn *, struct image_out *);
-	enum keeping (*keeping)(const struct conn *); /* the last word of conn_keeping(); may be NULL */
-	/* What a dialled one would be dialled with now.  NULL: the TLS of its kind's listener. */
+	/* this kind's own check of whether a hand-over can keep the connection; may be NULL */
+	enum keeping (*keeping)(const struct conn *);
+	/* For an outgoing connection: the TLS settings with which it would be made now.  If this is
+	 * NULL, those of this kind's listener apply. */
 	struct tls_terms (*dial_terms)(const struct conn *);
 };
 

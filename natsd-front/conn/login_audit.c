@@ -17,14 +17,14 @@ enum proof_kind { PROOF_PROXY, PROOF_USER, PROOF_CERTIFICATE };
 struct proof {
 	struct handle conn;
 	enum proof_kind kind;
-	bool is_server; /* CONN_SERVER */
+	bool is_server; /* a route or gateway: `conn` is a handle in worker.server_conns */
 };
 
 struct audit {
 	struct proof *waiting, present;
 	uint32_t n, room;
-	struct id_table passed; /* by password_id() */
-	uint64_t password;	/* that of the proof at the helper; 0: it is another kind */
+	struct id_table passed; /* passwords that have matched their hash, by password_id() */
+	uint64_t password;	/* password_id() of the running check; 0: it checks no password */
 	uint8_t key[crypto_generichash_KEYBYTES];
 };
 
@@ -40,7 +40,8 @@ audit_free(struct audit *a)
 	free(a);
 }
 
-/* False: its user needs no hash or signature.  Anybody may be no_auth_user, and is given its hash as the password. */
+/* Whether the login rests on a bcrypt hash or an nkey signature.  no_auth_user does not: anybody
+ * may log in as that user, and its stored hash then stands in for the password. */
 static bool
 has_secret(const struct conn *c, struct auth_decision *d)
 {
@@ -89,7 +90,8 @@ audit_conn(const struct worker *w)
 	return (slots_find(w->audit->present.is_server ? &w->server_conns : &w->conns, w->audit->present.conn));
 }
 
-/* Some client libraries give up for good at -ERR, though a new handshake may succeed. */
+/* A failed certificate closes the connection without -ERR: some client libraries never reconnect
+ * after that error, though a new handshake may succeed. */
 static void
 fail(struct conn *c, enum proof_kind kind)
 {
@@ -124,7 +126,7 @@ on_job(const struct auth_job *job, struct worker *w)
 	on_result(w, auth_job_conn(job), passed);
 }
 
-/* ---- questions ---- */
+/* ---- starting the checks ---- */
 
 static uint64_t
 password_id(const struct audit *a, const struct auth_decision *d)
@@ -183,7 +185,8 @@ ask_about_certificate(const struct conn *c)
 	return (cert_audit_start(c, on_result) ? ASKED : IMPOSSIBLE);
 }
 
-/* A client that has sent another CONNECT proves everything anew, except its certificate. */
+/* Starts one check.  A client in the middle of another CONNECT needs only that of its certificate,
+ * since the new login verifies the rest. */
 static enum asked
 ask(struct audit *a, struct conn *c, enum proof_kind kind)
 {

@@ -34,7 +34,8 @@ slots_for(struct worker *w, const struct conn *c)
 	return (is_route(c) ? &w->server_conns : &w->conns);
 }
 
-/* Afterwards the copy points at nothing of this worker, except at blobs. */
+/* Moves the connection into *copy, and frees `c`.  The copy refers to no memory of this worker,
+ * except for reference-counted buffers (blobs). */
 static void
 detach(struct conn *c, struct conn *copy)
 {
@@ -144,7 +145,8 @@ conn_arrive(struct worker *w, const struct local_move *m)
 	conn_arm(c);
 	if (!is_route(c))
 		open_again(c);
-	conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 }); /* until this turn has caught up with the others */
+	/* it waits until this worker has handled the older messages from the other workers */
+	conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
 	conn_set_timer(c);
 	return (c);
 }

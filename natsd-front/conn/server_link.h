@@ -4,8 +4,9 @@
  * A route, leaf or gateway has one as the first member of its own struct, and conn->link points at
  * it.  link/link.h has the functions; the struct stands here because conn/ and deliver/ read it.
  *
- * Any worker that has one of a route's or leaf connection's subscriptions may read id, source, isolated, takes_headers, cluster,
- * stop and zone: they no longer change, and the memory stays (qsbr).  All else is its own worker's.
+ * Any worker that holds a subscription of a route or leaf connection may read id, source, isolated,
+ * takes_headers, cluster, stop and zone: they no longer change, and qsbr.h delays freeing them.
+ * Only the link's own worker may use the other members.
  */
 #ifndef FRONT_CONN_SERVER_LINK_H
 #define FRONT_CONN_SERVER_LINK_H
@@ -21,40 +22,59 @@
 
 struct link_kind;
 
-struct link_timing { /* zero: as for clients */
+struct link_timing { /* a member that is 0 means the value for clients */
 	int64_t ping_interval_ns, ping_max, write_deadline_ns;
-	bool close_when_late; /* write_timeout: close */
+	bool close_when_late; /* the option "write_timeout: close" */
 };
 
 struct server_link MEMBERS(
 	KEPT(const struct link_kind *kind, conn.kind)
 	DERIVED(struct conn *conn)
 	DERIVED(struct sub *outlet) /* receives the messages for the other server; NULL until link_open() */
-	KEPT(struct outlet id, link.outlet_slot) /* of that */
-	DERIVED(unsigned reported) /* INTEREST_BITs: from INTEREST_ROUTE on, only these count in the interest set */
-	TRANSIENT(unsigned hash_checks) /* of its password, under way; a reload adds one */
-	DERIVED(bool pinging) /* until then, conn->ping_at is a deadline */
-	KEPT(struct buf pings, link.pings) /* int64_t: the monotonic times of those that are unanswered */
-	/* of the last answered one, or of link_start_pings(): what is read now was sent later */
+	KEPT(struct outlet id, link.outlet_slot) /* the handle by which all workers name `outlet` */
+	/* INTEREST_BIT() mask: a subscription of this link whose source is INTEREST_ROUTE or higher
+	 * is added to this server's interest only if that source's bit is set */
+	DERIVED(unsigned reported)
+	/* running checks of the other server's password hash; a reload starts another */
+	TRANSIENT(unsigned hash_checks)
+	/* regular PINGs have begun; before that, conn->ping_at is the deadline of the handshake */
+	DERIVED(bool pinging)
+	/* array of int64_t: the monotonic times at which the unanswered PINGs were sent */
+	KEPT(struct buf pings, link.pings)
+	/* Monotonic time of the last PING that was answered, at first that of link_start_pings().
+	 * The other server has sent all input that is read from now on after that time. */
 	KEPT(int64_t pinged, link.pinged)
-	/* link/pause.h: */
-	TRANSIENT(struct mono paused_until) /* the other server reads nothing before that; in the past: it does */
-	TRANSIENT(struct hold_credit holds) /* for those pauses; a leaf connection uses its account's */
-	TRANSIENT(struct mono probed) /* of the PING that ended our own pause, while the link is in doubt; or 0 */
+	/* the other server has announced that it may read nothing until then, because of a
+	 * hand-over (link/pause.h) */
+	TRANSIENT(struct mono paused_until)
+	/* limits how long publishers wait for such pauses of the other server; a leaf connection
+	 * uses its account's credit instead */
+	TRANSIENT(struct hold_credit holds)
+	/* when we sent the PING that tests whether the link has survived our own hand-over; 0: no
+	 * such PING is unanswered */
+	TRANSIENT(struct mono probed)
 
-	/* Set by the owner. */
+	/* The route, leaf or gateway code sets the members below. */
 	DERIVED(struct link_timing timing)
 	DERIVED(enum interest_source source) /* INTEREST_ROUTE, _LEAF, _HUB or _GATEWAY */
 	DERIVED(bool isolated) /* gets no messages of other leaf nodes */
-	KEPT(bool takes_headers, link.headers) /* route, leaf: as CONN_HEADERS */
-	KEPT(bool traces, link.traces) /* the other server has protocol level 3 */
-	DERIVED(const _Atomic int64_t *rank) /* gateway: the lowest serves a queue group; never freed */
-	DERIVED(struct link_filter *filter) /* leaf: what may be sent */
-	KEPT(char name[LINK_NAME_MAX], link.name) /* of the other server */
-	KEPT(char cluster[LINK_NAME_MAX], link.cluster) /* leaf: of the other server; may be empty */
-	/* its name in a trail (deliver/trail.h); empty: the other server knows none */
+	/* route, leaf: the other server accepts message headers */
+	KEPT(bool takes_headers, link.headers)
+	/* the other server supports message tracing (protocol level 3) */
+	KEPT(bool traces, link.traces)
+	/* gateway: points at its round-trip time, which is never freed; a queue message goes to the
+	 * gateway with the lowest */
+	DERIVED(const _Atomic int64_t *rank)
+	DERIVED(struct link_filter *filter) /* leaf: the subjects that may be sent to it */
+	KEPT(char name[LINK_NAME_MAX], link.name) /* the other server's name */
+	/* leaf: the name of the other server's cluster; may be empty */
+	KEPT(char cluster[LINK_NAME_MAX], link.cluster)
+	/* the hash that stands for the other server in a queue message's list of visited servers
+	 * (deliver/trail.h); empty: that server does not support such lists */
 	KEPT(char stop[NAME_HASH_CHARS + 1], link.stop)
-	KEPT(char zone[NAME_HASH_CHARS + 1], link.zone) /* leaf: names the other server's cluster, and our account */
+	/* leaf: a hash of the other side's cluster (or server) and of our account; it replaces
+	 * `stop` for messages that have crossed accounts */
+	KEPT(char zone[NAME_HASH_CHARS + 1], link.zone)
 );
 
 static inline bool

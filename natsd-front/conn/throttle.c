@@ -15,21 +15,25 @@
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/image/members.h"
 
-#define PEER_CHECK_MS 100 /* how often the socket of a held connection is asked whether its peer has closed */
+/* how often a connection that waits for its rate limit is checked for a closed peer */
+#define PEER_CHECK_MS 100
 
 struct throttle MEMBERS(
 	DERIVED(struct rate_publisher publisher)
-	TRANSIENT(uint32_t bytes) /* of the message that is held */
-	KEPT(bool admitted, throttle.is_charged) /* the next message has been charged */
+	TRANSIENT(uint32_t bytes) /* size of the message that waits for the rate limit */
+	/* the next message has already been counted against the limits */
+	KEPT(bool admitted, throttle.is_charged)
 	KEPT(bool write_failed, throttle.peer_has_closed)
-	TRANSIENT(struct mono wake) /* the next attempt, or the end of contending; 0: neither */
-	TRANSIENT(struct mono held_at) /* start of the wait for that attempt; 0: it is not held */
+	/* when to retry the waiting message or, if none waits, to stop competing for the limits; 0:
+	 * neither is due */
+	TRANSIENT(struct mono wake)
+	TRANSIENT(struct mono held_at) /* when the present wait began; 0: no message waits */
 	DERIVED(struct mono released) /* end of the last wait; 0: there was none */
 	TRANSIENT(struct mono peer_checked)
 	KEPT(int64_t held_ns, throttle.held_ns)
 );
 
-/* ---- holding ---- */
+/* ---- making a publisher wait ---- */
 
 static void
 end_wait(struct conn *c)
@@ -55,7 +59,8 @@ mark_members(struct conn *c, bool held)
 	}
 }
 
-/* The caller sets the connection's timer. */
+/* True: the rate limits admit the message now.  Otherwise the caller must set the connection's
+ * timer. */
 static bool
 attempt(struct conn *c)
 {
@@ -145,7 +150,7 @@ peer_has_closed(int fd)
 	return (poll(&socket, 1, 0) == 1);
 }
 #else
-/* kqueue reports the end ahead of unread data, but libevent does not pass that flag on. */
+/* kqueue reports EOF even while data is unread, but libevent does not pass that flag on. */
 static bool
 peer_has_closed(int fd)
 {
@@ -162,7 +167,8 @@ peer_has_closed(int fd)
 }
 #endif
 
-/* A held socket is not read, so its end would go unnoticed.  0: no check is needed. */
+/* When to poll for a closed peer; 0: no need.  A socket that waits for its rate limit is not read,
+ * so the close would go unnoticed. */
 static struct mono
 next_peer_check(const struct conn *c)
 {
@@ -183,7 +189,8 @@ check_peer(struct conn *c)
 		become_leftover(c);
 }
 
-/* The write may be part of a delivery, which needs the subscriptions to stay. */
+/* Only notes the failure for the timer: the write may be part of a delivery, during which no
+ * subscription may be removed. */
 bool
 throttle_write_failed(struct conn *c)
 {
@@ -194,7 +201,7 @@ throttle_write_failed(struct conn *c)
 	return (true);
 }
 
-/* ---- its timer ---- */
+/* ---- the connection's timer ---- */
 
 struct mono
 throttle_wake(const struct conn *c)
@@ -232,19 +239,21 @@ throttle_on_timer(struct conn *c)
 		mark_members(c, false);
 }
 
-/* ---- which limits ---- */
+/* ---- choosing the limits of a connection ---- */
 
 static struct str
 user_name(const struct conn *c)
 {
 	const struct login *l = auth_jwt_login(c);
 
-	if (l != NULL && l->by_callout) /* its key is new at each login */
+	/* a user from an auth callout has a new key at each login, so its name is used */
+	if (l != NULL && l->by_callout)
 		return (str_of(auth_shown(c)));
 	return (c->user != NULL ? c->user->name : conn_listener(c)->auth.user);
 }
 
-/* A message that waits is offered again, and keeps its place in the queue of a limit that stays. */
+/* Replaces the user's or the account's limit.  A waiting message is tried again, and keeps its
+ * place in the queue of the other limit. */
 static void
 set_limit(struct conn *c, enum rate_kind kind, struct rate_limit *limit)
 {
@@ -304,7 +313,7 @@ throttle_end(struct conn *c)
 	count_leftover(c, false);
 }
 
-/* ---- for others ---- */
+/* ---- queries, and saving in a hand-over ---- */
 
 bool
 throttle_is_behind(const struct conn *c)
@@ -343,7 +352,7 @@ throttle_pack(const struct conn *c, struct image_out *out)
 		    .peer_has_closed = t->write_failed || (c->flags & CONN_LEFTOVER) != 0 });
 }
 
-/* Its timer makes it a leftover again. */
+/* If the peer had closed, write_failed makes the timer call become_leftover() again. */
 void
 throttle_unpack(struct conn *c, const struct image_throttle *r)
 {
