@@ -18,7 +18,8 @@
 #define RECORD_HEAD_BYTES (sizeof(uint16_t) + sizeof(uint32_t))
 #define RECORD_MAX ((size_t)INT32_MAX)
 #define CIPHER_BLOCK_BYTES 64u
-/* Sums of a few such values, and of the clocks, cannot overflow. */
+/* Times and signed numbers are clamped to these bounds when read, so that adding them to each other
+ * or to a clock does not overflow. */
 #define DISTANCE_MAX (INT64_C(1) << 60)
 #define SIGNED_MAX (INT64_C(1) << 62)
 #define NO_TIME INT64_MIN
@@ -77,7 +78,8 @@ image_owner(enum image_type type)
 	return (rows[type].owner);
 }
 
-/* Each image has a key of its own, so one nonce serves.  The offset is a multiple of the cipher's block. */
+/* Encrypts or decrypts in place.  Each image has its own key, so a constant nonce is safe.
+ * `offset` must be a multiple of CIPHER_BLOCK_BYTES. */
 static void
 apply_cipher(const uint8_t *key, uint8_t *bytes, size_t n, uint64_t offset)
 {
@@ -89,7 +91,7 @@ apply_cipher(const uint8_t *key, uint8_t *bytes, size_t n, uint64_t offset)
 
 /* ---- writing ---- */
 
-/* The buffer holds the last n bytes. */
+/* Encrypts and writes the buffer, which holds the last n of the out->bytes so far. */
 static void
 flush(struct image_out *out, size_t n)
 {
@@ -221,7 +223,7 @@ wipe_window(struct image_in *in)
 	buf_free(&in->window);
 }
 
-/* As buf_room, whose realloc would leave secrets in freed memory. */
+/* Like buf_room, but wipes the old buffer: realloc would leave secrets in freed memory. */
 static uint8_t *
 window_room(struct image_in *in, size_t n)
 {
@@ -266,7 +268,7 @@ fill_window(struct image_in *in, size_t missing, struct err *e)
 	return (0);
 }
 
-/* The next n bytes. */
+/* Consumes the next n bytes of the image, and points *bytes at them. */
 static int
 take(struct image_in *in, size_t n, struct rd *bytes, struct err *e)
 {

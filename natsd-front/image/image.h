@@ -24,10 +24,10 @@
 enum image_field_kind { FIELD_BOOL, FIELD_U8, FIELD_U16, FIELD_U32, FIELD_U64, FIELD_I64, FIELD_TIME, FIELD_TEXT };
 
 struct image_field {
-	const char *name; /* NULL: the record has no more */
+	const char *name; /* NULL ends the list of fields */
 	enum image_field_kind kind;
-	uint32_t since; /* the first version that has it; 0: that of its record */
-	size_t at, size; /* in the record's structure */
+	uint32_t since; /* the IMAGE_VERSION that added the field; 0: its record always had it */
+	size_t at, size; /* offset and size of the member in the record's struct */
 };
 
 const struct image_field *image_fields(enum image_type);
@@ -44,12 +44,15 @@ struct image_out {
 	uint8_t *buffer;
 };
 
-/* image_out_begin - writes from the descriptor's offset, which must be 0.
- * image_out_end - writes the rest, and frees the writer.  0; -1: anything has failed since the begin. */
+/*
+ * image_out_begin - starts an image in `fd`, whose file offset must be 0.
+ * image_out_end - writes the rest, and frees the writer.  Returns 0, or -1 if any step since
+ * image_out_begin has failed.
+ */
 void image_out_begin(struct image_out *, int fd, const uint8_t *key, struct mono now);
 int image_out_end(struct image_out *, struct err *);
 
-/* image_put_<name> - one record. */
+/* image_put_<name> - appends one record of that type. */
 void image_put(struct image_out *, enum image_type, const void *fields);
 #define IMAGE_PUT(NAME, name, ...)                                                                  \
 	static inline void image_put_##name(struct image_out *out, const struct image_##name *fields) \
@@ -59,30 +62,36 @@ void image_put(struct image_out *, enum image_type, const void *fields);
 IMAGE_RECORDS(IMAGE_PUT)
 #undef IMAGE_PUT
 
-/* image_put_part - a SHARE of this memory, after its BODY if that address is new. */
+/* image_put_part - saves n bytes at offset `at` of a buffer that connections share, as a SHARE
+ * record.  The buffer itself is written only the first time, as a BODY record. */
 void image_put_part(struct image_out *, struct str whole, size_t at, size_t n);
 
 /* ---- reading ---- */
 
 struct image_in {
 	int fd;
-	const uint8_t *key; /* as above */
+	const uint8_t *key; /* borrowed; NULL: the image is not encrypted */
 	struct mono now;
 	uint32_t version;
-	uint64_t size, offset; /* of the memory; what has been read of it */
+	uint64_t size, offset; /* bytes in the image; bytes read from `fd` so far */
 	struct buf window;
-	size_t used;		   /* of the window */
-	enum image_type last, part; /* the last record without an owner, and the last of its parts */
+	size_t used;		   /* bytes of `window` that are already parsed */
+	/* to check the order of records: the last top-level one, and the last that belonged to
+	 * it */
+	enum image_type last, part;
 };
 
-/* image_in_begin - reads the head.  0; -1.  image_in_end - wipes and frees the reader, also after that failure. */
+/* image_in_begin - reads the header.  Returns 0, or -1 on error.
+ * image_in_end - wipes and frees the reader; call it after such an error too. */
 int image_in_begin(struct image_in *, int fd, const uint8_t *key, struct mono now, struct err *);
 void image_in_end(struct image_in *);
 
-/* image_get - the next record, whose texts are valid until the next call.  END is the last.  0; -1. */
+/* image_get - reads the next record, whose strings are valid until the next call.  IMAGE_END is the
+ * last.  Returns 0, or -1 on error. */
 int image_get(struct image_in *, struct image_record *, struct err *);
 
 const char *image_name(enum image_type);
-enum image_type image_owner(enum image_type); /* IMAGE_NONE: it stands alone */
+/* The type of record that this type follows and belongs to; IMAGE_NONE: it is top-level. */
+enum image_type image_owner(enum image_type);
 
 #endif

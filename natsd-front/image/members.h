@@ -33,8 +33,9 @@
 #define FLAGS(...) { MEMBERS_FINISH(flag_needs_a_fate_1 __VA_ARGS__) }
 
 /*
- * Each fate has become a pair of parentheses, which two macros consume in turns.  Before any other
- * text the name of the next macro stays behind, and the compiler's error shows it.
+ * KEPT, DERIVED and TRANSIENT each expand to a parenthesised list, and two alternating macros
+ * consume these lists one by one.  At a member without such a marker the macro's name stays
+ * unexpanded, so the compiler's error shows "member_needs_a_fate".
  */
 #define member_needs_a_fate_1(size, ...) static_assert(size, ""); __VA_ARGS__; member_needs_a_fate_2
 #define member_needs_a_fate_2(size, ...) static_assert(size, ""); __VA_ARGS__; member_needs_a_fate_1

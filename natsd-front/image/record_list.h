@@ -1,12 +1,13 @@
 /*
- * record_list - the fields of each record of an image.  records.h makes structures of this list, and
- * image.c the tables by which they are written and read.
+ * record_list - the fields of each record of an image, the state that a front saves for its
+ * successor.  records.h makes structures of this list, and image.c the tables by which they are
+ * written and read.
  *
  *	FIELD(type, name)		has been in its record from the beginning
  *	SINCE(version, type, name)	was added in that IMAGE_VERSION, and is zero in an earlier image
  *
- * Fields are stored in this order, so none is ever moved or removed.  test_image_fields fails until
- * its sample has a value for a new one, and that survives a hand-over.
+ * Fields are stored in this order, so none is ever moved or removed.  For a new field,
+ * test_image_fields fails until its sample image has a value that survives a hand-over.
  */
 /* clang-format off */
 
@@ -14,38 +15,40 @@
 
 RECORD(server,
 	FIELD(uint32_t, workers)
-	/* numbers that must go on rising */
+	/* sequence counters, which the next front has to continue */
 	FIELD(uint64_t, last_stamp) FIELD(uint64_t, last_heard) FIELD(uint64_t, last_event)
 	FIELD(uint64_t, pinned_account_fails)
 )
 
-RECORD(account, /* in operator mode: in service, or wanted by natsd-js */
-	FIELD(struct str, name) FIELD(struct str, token) /* the token is empty if there is none */
+RECORD(account, /* operator mode: an account that is in use, is being loaded, or has streams */
+	/* token: the account's JWT; empty if there is none */
+	FIELD(struct str, name) FIELD(struct str, token)
 	FIELD(bool, is_bootstrapped) FIELD(bool, has_streams)
 )
 
-RECORD(counter, /* one that a later front does not know is ignored */
+RECORD(counter, /* a statistics counter; a front ignores a name that it does not know */
 	FIELD(uint32_t, worker)
-	FIELD(uint32_t, account) /* 0: of the server */
+	FIELD(uint32_t, account) /* 0: the counter is for the whole server */
 	FIELD(struct str, name)
 	FIELD(uint64_t, value)
 )
 
-RECORD(rate, /* the debt of a rate limit */
-	FIELD(bool, of_account) /* else of a user */
+RECORD(rate, /* The state of a rate limit: the times until which past messages have used it up. */
+	FIELD(bool, of_account) /* `name` is an account's; false: a user's */
 	FIELD(struct str, name)
 	FIELD(struct mono, msgs_paid_off) FIELD(struct mono, bytes_paid_off)
 	FIELD(uint64_t, held_us)
 )
 
-/* ---- a connection: the n-th CONN has the parcel's n-th socket ---- */
+/* ---- a connection: the n-th CONN record belongs to the n-th socket handed over ---- */
 
 RECORD(conn,
-	/* enum image_kind; the enum listener_id that accepted it, or IMAGE_DIALLED */
+	/* kind: an enum image_kind.  listener: the enum listener_id that accepted the connection,
+	 * or IMAGE_DIALLED for an outgoing one. */
 	FIELD(uint8_t, kind) FIELD(uint8_t, listener)
 	FIELD(uint32_t, worker)
 	FIELD(uint64_t, cid)
-	/* of 0, 4 or 16 bytes; the kernel's word counts before the first */
+	/* IP addresses of 0, 4 or 16 bytes; `address` is used only if the socket reports none */
 	FIELD(struct str, address) FIELD(struct str, proxied_address)
 	FIELD(uint16_t, port) FIELD(uint16_t, proxied_port)
 	FIELD(struct mono, started) FIELD(struct mono, active_in) FIELD(struct mono, ping_at)
@@ -56,11 +59,13 @@ RECORD(conn,
 	FIELD(uint64_t, out_bytes) FIELD(uint64_t, stalls)
 )
 
-RECORD(output, /* unsent */
+RECORD(output, /* output of the connection that is not sent yet */
 	FIELD(struct str, bytes)
 )
 
-RECORD(body, /* that several connections share; numbered from 0 through the whole image */
+/* An output buffer that several connections share.  BODY records are numbered from 0 through the
+ * whole image. */
+RECORD(body,
 	FIELD(struct str, bytes)
 )
 
@@ -69,33 +74,37 @@ RECORD(share, /* unsent output that is a part of an earlier BODY */
 	FIELD(uint64_t, at) FIELD(uint64_t, n)
 )
 
-RECORD(tls, /* since version 2, like CERTS; with suites of TLS 1.2 since version 4 */
+/* The state of a TLS connection.  Since image version 2; for TLS 1.2 since version 4. */
+RECORD(tls,
 	FIELD(uint16_t, suite) FIELD(uint16_t, fragment_max)
 	FIELD(struct str, read_secret) FIELD(struct str, write_secret)
-	FIELD(uint64_t, read_number) FIELD(uint64_t, write_number) /* of the next record */
-	FIELD(struct str, partial) /* a record that has not arrived whole */
-	FIELD(uint8_t, update_bytes) /* likewise of a KeyUpdate */
+	/* sequence numbers of the next TLS record in each direction */
+	FIELD(uint64_t, read_number) FIELD(uint64_t, write_number)
+	FIELD(struct str, partial) /* the received part of an incomplete TLS record */
+	FIELD(uint8_t, update_bytes) /* bytes received of an incomplete KeyUpdate */
 	FIELD(bool, owes_update)
-	/* the handshake came before INFO; close_notify was read */
+	/* is_first: the TLS handshake came before INFO.  peer_has_ended: close_notify was read. */
 	FIELD(bool, is_first) FIELD(bool, peer_has_ended)
-	FIELD(struct str, unsent) /* sealed; it goes out before all OUTPUT */
-	FIELD(uint64_t, unsent_plain) /* bytes of output that it stands for */
+	FIELD(struct str, unsent) /* already encrypted; it is sent before the OUTPUT records */
+	FIELD(uint64_t, unsent_plain) /* bytes of plaintext that `unsent` was made from */
 	SINCE(4, uint64_t, key_wear)
 )
 
 RECORD(tls_dial, /* this server is the TLS client; since version 3 */
-	FIELD(struct str, name) /* that the other server has proved */
-	FIELD(uint8_t, ticket_head) /* see struct tls_layer, also for the next */
+	FIELD(struct str, name) /* the name for which the other server's certificate was verified */
+	/* these two: progress in skipping an incomplete session ticket; see struct tls_layer */
+	FIELD(uint8_t, ticket_head)
 	FIELD(uint32_t, ticket_left)
 )
 
-RECORD(certs, /* of the peer; see struct tls_peer */
+RECORD(certs, /* the peer's certificates; see struct tls_peer */
 	FIELD(struct str, shown) FIELD(struct str, issuers) FIELD(struct str, anchor)
-	FIELD(int64_t, expires_s) /* decides nothing since version 4 */
+	/* Unix time at which the chain expires; not checked since image version 4 */
+	FIELD(int64_t, expires_s)
 )
 
 RECORD(ws,
-	/* unmasked: the frames of the side that dialled */
+	/* unmasked: the WebSocket client's frames have no mask */
 	FIELD(bool, deflate) FIELD(bool, unmasked) FIELD(bool, small_frames)
 	FIELD(uint64_t, framed) /* bytes of the output that are WebSocket frames already */
 	FIELD(struct str, pongs) FIELD(struct str, forwarded_for)
@@ -104,7 +113,7 @@ RECORD(ws,
 )
 
 RECORD(client,
-	/* as CONNECT said */
+	/* options from the client's CONNECT */
 	FIELD(bool, verbose) FIELD(bool, pedantic) FIELD(bool, echo) FIELD(bool, headers)
 	FIELD(bool, no_responders) FIELD(bool, tls_required)
 	FIELD(bool, has_connected) FIELD(bool, has_pinged) FIELD(bool, was_pinged)
@@ -119,7 +128,7 @@ RECORD(login,
 	FIELD(uint8_t, state)
 	FIELD(uint32_t, account)
 	FIELD(struct str, nonce) FIELD(struct str, proxy)
-	/* of CONNECT, like the next two lines */
+	/* from here to `protocol`: the values in the client's CONNECT */
 	FIELD(struct str, user) FIELD(struct str, pass) FIELD(struct str, token)
 	FIELD(struct str, jwt) FIELD(struct str, nkey) FIELD(struct str, sig)
 	FIELD(struct str, proxy_sig)
@@ -127,13 +136,14 @@ RECORD(login,
 	FIELD(struct str, named_account)
 	FIELD(bool, new_account)
 	FIELD(int64_t, protocol)
-	FIELD(struct str, admitted_jwt) /* the user that it became; empty: none */
-	FIELD(uint32_t, callout_account) /* whose service returned that; 0: none */
+	FIELD(struct str, admitted_jwt) /* the JWT of the logged-in user; empty: none */
+	/* the account whose auth callout returned admitted_jwt; 0: none did */
+	FIELD(uint32_t, callout_account)
 )
 
 RECORD(throttle,
 	FIELD(int64_t, held_ns)
-	FIELD(bool, is_charged) /* for its next message */
+	FIELD(bool, is_charged) /* the next message was already counted against the limit */
 	FIELD(bool, peer_has_closed)
 )
 
@@ -142,52 +152,63 @@ RECORD(sub,
 	FIELD(uint64_t, number) FIELD(uint64_t, delivered) FIELD(uint64_t, max)
 )
 
-RECORD(grant, /* a reply subject under allow_responses */
+RECORD(grant, /* a reply subject on which allow_responses lets the client publish */
 	FIELD(struct str, reply)
 	FIELD(struct mono, since)
 	FIELD(uint32_t, answers)
 )
 
-RECORD(input, /* read, and not yet acted on */
-	FIELD(struct str, verb) FIELD(struct str, rest) /* see parser_begun() */
-	FIELD(bool, line_is_checked) /* of a PUB or HPUB */
+RECORD(input, /* input that was read from the socket but not yet processed */
+	/* verb: what the parser has consumed of the operation, such as "pu"; rest: what follows */
+	FIELD(struct str, verb) FIELD(struct str, rest)
+	/* the line of a PUB or HPUB has been checked, and its payload is awaited */
+	FIELD(bool, line_is_checked)
 )
 
-RECORD(ws_input, /* see struct ws_position */
+RECORD(ws_input, /* the state of the WebSocket reader; see struct ws_position */
 	FIELD(uint8_t, end)
 	FIELD(bool, in_message) FIELD(bool, inflates)
 	FIELD(struct str, head) FIELD(struct str, control) FIELD(struct str, deflated)
 	FIELD(uint64_t, done) FIELD(uint64_t, announced) FIELD(uint64_t, inflated)
-	FIELD(struct str, frames) /* not yet decoded */
+	FIELD(struct str, frames) /* input that is not yet decoded */
 )
 
-/* ---- links, since version 3.  They name accounts as the wire does, since this server need not have them ---- */
+/* ---- links, since version 3.  Accounts go by name, since this server may not have them ---- */
 
 RECORD(s2,
 	FIELD(uint8_t, level) /* enum s2_level */
-	/* bytes at the front of the output that are compressed; their size before */
+	/* packed: compressed bytes at the front of the output.  stands_for: the size of that chunk
+	 * before compression. */
 	FIELD(uint64_t, packed) FIELD(uint64_t, stands_for)
 	FIELD(bool, has_begun) /* the input's stream identifier was read */
-	/* input; they follow INPUT and WS_INPUT in this order */
+	/* decompressed and still compressed input; in this order, it follows the bytes in the INPUT
+	 * and WS_INPUT records */
 	FIELD(struct str, decoded) FIELD(struct str, undecoded)
 )
 
-RECORD(link, /* see struct server_link */
+RECORD(link, /* what routes, gateways and leaf connections share; see struct server_link */
 	FIELD(struct str, name) FIELD(struct str, cluster) FIELD(struct str, stop)
 	FIELD(struct str, zone)
 	FIELD(bool, headers) FIELD(bool, traces)
 	FIELD(uint32_t, outlet_slot) FIELD(uint32_t, outlet_life)
-	/* Readings of the monotonic clock.  They prove that a message is recent, so the pause must not move them. */
+	/*
+	 * Times of the last answered PING and of the unanswered ones.  They bound the age of
+	 * incoming messages, so they are raw monotonic times, which a hand-over does not shift as
+	 * it does a struct mono.
+	 */
 	FIELD(int64_t, pinged)
-	FIELD(struct str, pings) /* u64 each */
+	FIELD(struct str, pings) /* an array of 64-bit times */
 )
 
 RECORD(remote_sub,
-	FIELD(struct str, origin) FIELD(struct str, key) /* as in struct link_sub */
-	FIELD(uint32_t, weight) /* 0: a subject that an optimistic gateway has turned down */
+	/* origin: the leaf cluster that it came from, or empty.  key: account, subject and queue */
+	FIELD(struct str, origin) FIELD(struct str, key)
+	/* 0: no subscription, but a subject in which a gateway in optimistic mode has declared no
+	 * interest */
+	FIELD(uint32_t, weight)
 )
 
-RECORD(announced, /* one count of the interest set, as the links have been told */
+RECORD(announced, /* The number of subscriptions to one subject, as last announced to the links. */
 	FIELD(struct str, account) FIELD(struct str, origin) FIELD(struct str, subject)
 	FIELD(struct str, queue)
 	FIELD(uint8_t, source) /* enum interest_source */
@@ -197,7 +218,7 @@ RECORD(announced, /* one count of the interest set, as the links have been told 
 RECORD(cluster,
 	FIELD(struct str, name)
 	FIELD(bool, is_generated)
-	FIELD(struct str, dedicated) /* accounts, one per line */
+	FIELD(struct str, dedicated) /* accounts with a route of their own, one per line */
 )
 
 RECORD(target, /* an address that is dialled for routes */
@@ -205,83 +226,99 @@ RECORD(target, /* an address that is dialled for routes */
 	FIELD(struct str, address) FIELD(struct str, user) FIELD(struct str, server_id)
 	FIELD(bool, is_configured)
 	FIELD(uint8_t, gossip)
-	FIELD(uint32_t, addresses) /* that its name had */
+	FIELD(uint32_t, addresses) /* how many IP addresses its host name last resolved to */
 )
 
 RECORD(route,
-	FIELD(struct str, info) /* JSON: the sum of the other server's INFO lines, with the route's place */
-	FIELD(struct str, connect) /* JSON, if it was accepted */
-	FIELD(uint64_t, target) /* its number, if it was dialled */
+	/* JSON in the form of INFO: all that the other server has said about itself and this
+	 * route */
+	FIELD(struct str, info)
+	FIELD(struct str, connect) /* incoming route: the JSON of its CONNECT */
+	FIELD(uint64_t, target) /* outgoing route: the `number` of its TARGET record */
 	FIELD(uint8_t, compression) /* enum compression */
 	FIELD(uint32_t, first_worker)
 )
 
-RECORD(neighbour, /* another cluster */
+RECORD(neighbour, /* another cluster, reached through a gateway */
 	FIELD(struct str, name) FIELD(struct str, discovered) /* URLs, one per line */
 	FIELD(int64_t, rtt_ns)
 	FIELD(bool, was_connected)
 )
 
 RECORD(gateway,
-	FIELD(struct str, cluster) FIELD(struct str, address) /* if it was dialled */
-	FIELD(struct str, connect) /* JSON, if it was accepted */
+	/* outgoing connection: the address that was dialled */
+	FIELD(struct str, cluster) FIELD(struct str, address)
+	FIELD(struct str, connect) /* incoming connection: the JSON of its CONNECT */
 	FIELD(struct str, server_id)
 	FIELD(bool, is_registered) FIELD(bool, is_optimistic)
 )
 
-RECORD(mode, /* of an account on a gateway connection */
+RECORD(mode, /* the interest mode of one account on a gateway connection */
 	FIELD(struct str, account)
 	FIELD(uint8_t, mode) /* enum gateway_mode */
 	FIELD(bool, is_declined)
 )
 
-RECORD(remote, /* that has dialled this leaf connection; see struct remote */
-	FIELD(uint32_t, index) FIELD(uint32_t, url_index) /* in the options, which both fronts share */
+RECORD(remote, /* the configured remote that dialled this leaf connection; see struct remote */
+	/* positions of the remote and of its URL in the options, which are the same in both
+	 * fronts */
+	FIELD(uint32_t, index) FIELD(uint32_t, url_index)
 	FIELD(uint32_t, turn)
 	FIELD(struct str, address) FIELD(struct str, discovered)
 	FIELD(bool, tls_required)
 )
 
-RECORD(leaf, /* see struct leaf */
+RECORD(leaf, /* a leaf connection; see struct leaf */
 	FIELD(uint32_t, account)
-	FIELD(struct str, statement) /* JSON */
-	/* of the other server; a CONNECT counts before these */
+	/* JSON: the other server's CONNECT, or its INFO if we dialled */
+	FIELD(struct str, statement)
+	/* these describe the other server; the values of a CONNECT in `statement` take
+	 * precedence */
 	FIELD(struct str, name) FIELD(struct str, domain) FIELD(struct str, remote_account)
 	FIELD(struct str, loop_subject)
 	FIELD(uint8_t, compression) /* enum compression */
 	FIELD(int64_t, max_payload)
 	FIELD(bool, takes_large)
 	FIELD(uint64_t, largest_sent)
-	/* see struct leaf_tickets, also for the next */
+	/* Tickets let the other server return a queue message (leaf/ticket.h).  These three are the
+	 * next serial number, and which ones were returned; see struct leaf_tickets. */
 	FIELD(uint64_t, next_ticket) FIELD(uint64_t, redeemed_end)
 	FIELD(struct str, redeemed)
 )
 
-RECORD(ticket_notes, /* see struct notes; since version 4 */
+/* Texts that are needed to restore a queue message that a leaf node returns (leaf/ticket.h); see
+ * struct notes.  Since version 4. */
+RECORD(ticket_notes,
 	FIELD(uint64_t, first)
 	FIELD(struct str, bytes)
 )
 
-RECORD(ticket_key, /* opens the tickets with a serial below `end` that no earlier key covers */
+/* A key that authenticates queue messages that a leaf node returns (leaf/ticket.h).  It covers the
+ * serial numbers below `end` that no earlier key covers. */
+RECORD(ticket_key,
 	FIELD(struct str, key)
 	FIELD(uint64_t, end)
 	FIELD(struct mono, until)
 )
 
-RECORD(reply_path, /* of a request that came with a gateway's prefix */
+/* Where to send the reply to a request whose reply subject had a gateway's prefix. */
+RECORD(reply_path,
 	FIELD(uint32_t, worker) FIELD(uint32_t, account)
-	FIELD(uint64_t, seed) FIELD(uint64_t, key) /* see deliver/reply_paths.c */
+	/* key: a hash, with this seed, of the reply subject and the connection */
+	FIELD(uint64_t, seed) FIELD(uint64_t, key)
 	FIELD(struct mono, until)
 	FIELD(struct str, prefix)
 	FIELD(uint32_t, outlet_worker) FIELD(uint32_t, outlet_slot) FIELD(uint32_t, outlet_life)
 )
 
 RECORD(census,
-	FIELD(struct str, secret) /* that seals the reply subjects of relayed requests */
+	/* the key that authenticates the reply subjects of relayed system requests */
+	FIELD(struct str, secret)
 )
 
-RECORD(report, /* of another server */
-	FIELD(struct str, server_id) FIELD(struct str, account) /* the latter may be empty */
+RECORD(report, /* the connection counts that another server has reported for an account */
+	/* with an empty account, the record only says when that server last reported */
+	FIELD(struct str, server_id) FIELD(struct str, account)
 	FIELD(struct mono, heard)
 	FIELD(uint32_t, conns) FIELD(uint32_t, leafs)
 )
@@ -289,23 +326,27 @@ RECORD(report, /* of another server */
 /* ---- MQTT, since version 3; mqtt/core/state.h explains the fields ---- */
 
 RECORD(mqtt,
-	FIELD(struct str, home_key) /* gives each client ID its worker */
+	FIELD(struct str, home_key) /* key of the hash that assigns each client ID to a worker */
 )
 
-RECORD(mqtt_request, /* queued, in the server's name: an acknowledgement, a Will, a store for an import */
+/* A message that the MQTT code has queued but not published yet, such as a JetStream
+ * acknowledgement or a Will. */
+RECORD(mqtt_request,
 	FIELD(uint32_t, worker) FIELD(uint32_t, account)
 	FIELD(struct str, subject) FIELD(struct str, reply) FIELD(struct str, headers)
 	FIELD(struct str, payload)
 )
 
-RECORD(mqtt_tenant, /* its sessions follow */
+RECORD(mqtt_tenant, /* an account on one worker; the records of its sessions follow */
 	FIELD(uint32_t, worker) FIELD(uint32_t, account)
 )
 
-RECORD(mqtt_session, /* the records up to MQTT_FLIGHT belong to the last one */
+/* A session.  Records from MQTT_WILL to MQTT_FLIGHT belong to the session before them. */
+RECORD(mqtt_session,
 	FIELD(struct str, client_id)
 	FIELD(uint64_t, seq) FIELD(uint64_t, owner)
-	FIELD(int64_t, issued) FIELD(int64_t, left_ms) /* left_ms 0: it had a device */
+	/* left_ms: Unix time of the disconnect; 0: a client is connected */
+	FIELD(int64_t, issued) FIELD(int64_t, left_ms)
 	FIELD(uint32_t, expiry_s) FIELD(uint32_t, amendments) FIELD(uint32_t, ledger_token)
 	FIELD(struct mono, taken_over)
 	FIELD(uint16_t, last_id)
@@ -317,7 +358,7 @@ RECORD(mqtt_session, /* the records up to MQTT_FLIGHT belong to the last one */
 RECORD(mqtt_will,
 	FIELD(uint8_t, flags)
 	FIELD(struct str, topic) FIELD(struct str, properties) FIELD(struct str, payload)
-	/* only used if the device is gone; no subject: it is not published then */
+	/* used only if the client has disconnected; without a subject the Will is then dropped */
 	FIELD(struct str, subject) FIELD(struct str, user)
 )
 
@@ -329,37 +370,41 @@ RECORD(mqtt_filter,
 )
 
 RECORD(mqtt_consumer,
-	FIELD(struct str, filter) /* its key */
+	FIELD(struct str, filter) /* the `key` of its MQTT_FILTER record */
 	FIELD(uint8_t, part)
 	FIELD(struct str, name) FIELD(struct str, deliver_subject)
 	FIELD(int64_t, ack_wait_ns)
 	FIELD(uint16_t, max_ack_pending)
 )
 
-RECORD(mqtt_backlog, /* retained messages that are owed */
+RECORD(mqtt_backlog, /* the range of retained messages that a subscription has yet to get */
 	FIELD(struct str, filter)
 	FIELD(uint8_t, part)
 	FIELD(uint64_t, next) FIELD(uint64_t, last)
 )
 
-RECORD(mqtt_live, /* a retained message that came live while they were fetched */
+/* A retained message that was published while the stored ones were being fetched, and that the
+ * fetch therefore skips. */
+RECORD(mqtt_live,
 	FIELD(uint64_t, fingerprint)
 )
 
 RECORD(mqtt_flight,
-	FIELD(struct str, filter) /* empty: it has none */
+	FIELD(struct str, filter) /* the `key` of the delivery's MQTT_FILTER record; empty: none */
 	FIELD(uint8_t, part) FIELD(uint8_t, queue) FIELD(uint8_t, qos)
 	FIELD(uint16_t, id)
 	FIELD(uint64_t, seq)
 	FIELD(struct str, ack_subject) FIELD(struct str, release_subject) FIELD(struct str, packet)
 	FIELD(struct mono, refetched) FIELD(struct mono, sent_at) FIELD(struct mono, renewed)
 	FIELD(int64_t, expires_ms)
-	FIELD(bool, is_listed) FIELD(bool, is_stored) /* in the ledger */
+	/* its packet ID is in the session's list of QoS 2 IDs; JetStream has stored that entry */
+	FIELD(bool, is_listed) FIELD(bool, is_stored)
 	FIELD(bool, is_retained) FIELD(bool, released) FIELD(bool, confirming)
 	FIELD(bool, release_sent) FIELD(bool, restored)
 )
 
-RECORD(mqtt_device, /* a part of a CONN, like the next two */
+/* An MQTT client.  Like MQTT_ALIAS and MQTT_STAGED, it belongs to the CONN record before it. */
+RECORD(mqtt_device,
 	FIELD(struct str, client_id) /* empty: its CONNECT is still to be read */
 	FIELD(uint16_t, keep_alive_s) FIELD(uint16_t, receive_max)
 	FIELD(uint32_t, packet_max)
@@ -385,14 +430,15 @@ RECORD(reply,
 	FIELD(int64_t, threshold_ns)
 	FIELD(struct mono, deadline)
 	FIELD(bool, singleton) FIELD(bool, api_timeout)
-	FIELD(uint32_t, exporter) /* 0: its latency is not sampled, and the rest is unused */
+	/* 0: the request's latency is not sampled, and the fields below are unused */
+	FIELD(uint32_t, exporter)
 	FIELD(uint64_t, service) /* subject_hash() of the export */
 	FIELD(struct mono, arrived)
 	FIELD(int64_t, sent_wall_ns) FIELD(int64_t, rtt_ns)
 	FIELD(struct str, results) FIELD(struct str, requester_json) FIELD(struct str, headers_json)
 )
 
-/* ---- natsd-js and natsd-raft; a role is an enum role ---- */
+/* ---- natsd-js and natsd-raft; each field `role` holds an enum role ---- */
 
 RECORD(interest,
 	FIELD(uint32_t, role) FIELD(uint32_t, worker) FIELD(uint32_t, account)
@@ -411,11 +457,13 @@ RECORD(peer, /* the front's side of one pair of rings */
 	FIELD(uint32_t, role) FIELD(uint32_t, worker)
 	FIELD(uint64_t, to_serial) FIELD(uint64_t, from_serial)
 	FIELD(uint64_t, hello_life) FIELD(uint64_t, sent_at) FIELD(uint64_t, dry_runs)
-	FIELD(uint16_t, cut_type) /* of a frame whose first parts were read; 0: none */
+	/* the type of a frame of which only the fragments in `cut` were read so far; 0: none */
+	FIELD(uint16_t, cut_type)
 	FIELD(struct str, cut)
 )
 
-RECORD(serial, /* the highest of its lane */
+/* The highest serial number seen in the output of one lane, to drop repeated output. */
+RECORD(serial,
 	FIELD(uint64_t, serial)
 )
 
@@ -423,7 +471,7 @@ RECORD(answered,
 	FIELD(uint64_t, position)
 )
 
-RECORD(listed, /* a record that found no room in the ring */
+RECORD(listed, /* a frame that waits in the front's memory because the ring was full */
 	FIELD(uint16_t, type) FIELD(uint16_t, flags)
 	FIELD(uint64_t, stamp)
 	FIELD(struct str, bytes)

@@ -1,10 +1,12 @@
 /*
- * records - what an image says about a front (docs/internals/restart-front.md): protocol facts, never
- * pointers, flags words or permissions.
+ * records - the record types of an image, the state that a front saves for its successor
+ * (docs/internals/restart-front.md).  It holds protocol facts, never pointers, flags words or
+ * permissions.
  *
- * A struct mono travels as its distance from the moment of packing, so deadlines stand still during the
- * pause; 0 stays "none".  An account is its number in the account table, which outlives the front.
- * record_list.h has the fields.  A change there or here needs an IMAGE_VERSION that no release has.
+ * A struct mono is saved relative to the moment of packing, so deadlines stand still during the
+ * hand-over; 0 stays "none".  An account is saved as its number in the account table, which
+ * outlives the front.  record_list.h has the fields.  After a change there or here, raise
+ * IMAGE_VERSION unless it is still unreleased.
  */
 #ifndef FRONT_IMAGE_RECORDS_H
 #define FRONT_IMAGE_RECORDS_H
@@ -19,7 +21,8 @@
 
 /*
  * R(NAME, name, code, owner, rank, repeats)
- * Records stand in the order of their ranks.  One with an owner follows that record and belongs to it.
+ * Records must appear in rising order of `rank`, and may follow one of the same rank only if
+ * `repeats`.  A record with an `owner` follows a record of that type and belongs to it.
  */
 /* clang-format off */
 #define IMAGE_RECORDS(R) \
@@ -92,9 +95,9 @@ enum image_kind { IMAGE_KIND_CLIENT = 1, IMAGE_KIND_ROUTE, IMAGE_KIND_GATEWAY, I
 
 enum image_login_state {
 	IMAGE_LOGIN_AWAITED,   /* the client must send CONNECT first */
-	IMAGE_LOGIN_OPEN,      /* it has, and waits for the decision */
-	IMAGE_LOGIN_PASSED,    /* or none was needed */
-	IMAGE_LOGIN_RECHECKED, /* it had passed, and a reload has it checked again */
+	IMAGE_LOGIN_OPEN,      /* the client has sent CONNECT, and waits for the decision */
+	IMAGE_LOGIN_PASSED,    /* the client is logged in, or needs no login */
+	IMAGE_LOGIN_RECHECKED, /* the login had passed, and is being checked again after a reload */
 };
 
 enum image_ws_end { IMAGE_WS_GOES_ON, IMAGE_WS_CLOSES, IMAGE_WS_BREAKS };
