@@ -58,7 +58,8 @@ record_closed(struct conn *c)
 	closed_ring_add(c->worker->shared->closed, c, wall_now().ns);
 }
 
-/* A server that joins subscribes to the figures of the others, and needs them at once. */
+/* A server that joins subscribes to the STATSZ events of the others.  It needs their statistics at
+ * once, so ours are published when that subscription appears. */
 static void
 interest_changed(struct worker *w, struct account *a, struct str subject, bool added)
 {
@@ -223,7 +224,7 @@ free_conns(struct worker *w)
 			conn_free(rest[i]->head);
 }
 
-/* What other workers said after our last turn. */
+/* Frees the messages that other workers sent after this worker's last turn. */
 static void
 discard_unread(struct ring *r)
 {

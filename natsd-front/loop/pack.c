@@ -25,11 +25,12 @@
 #include "natsd-front/role/watch.h"
 #include "natsd-front/route/route_image.h"
 
-/* ---- settling ---- */
+/* ---- finishing the work between workers before their state is saved ---- */
 
 /*
- * A trace goes out without its stream's part, and a client with too many subscriptions ends a moment early.  So does one
- * that has subscribed before a first CONNECT that is still undecided: no image may give subscriptions to such a client.
+ * Ends the waits that a hand-over cannot save.  Message traces are sent without waiting for
+ * natsd-js.  A client that is due to be closed for too many subscriptions is closed now.  So is one
+ * that has subscriptions while its login is undecided, since the next front would not accept them.
  */
 static void
 end_waits(struct worker *w)
@@ -47,7 +48,8 @@ end_waits(struct worker *w)
 	}
 }
 
-/* A turn without any source of work: it reads no socket and no role, runs no timer and takes no helper's result. */
+/* A turn that takes in no new work: it reads neither sockets nor the rings from natsd-js and
+ * natsd-raft, runs no timer, and takes no result from a helper thread. */
 static void
 take_quiet_turn(struct worker *w)
 {
@@ -86,7 +88,8 @@ is_settled(struct worker *w)
 	return (!w->congested && w->awaited == NULL && w->own == NULL && w->traced == NULL && !sequencer_has_input(w));
 }
 
-/* This ends, since each record has a finite sequel: a search asks each worker once, and a mark returns. */
+/* The loop ends because each message between workers causes only a bounded number of others; a
+ * search for a queue member, for example, asks each worker once. */
 void
 pack_settle(struct shared *sh)
 {
@@ -125,8 +128,10 @@ pack_rates(const struct rate_limits *all, struct image_out *out)
 }
 
 /*
- * Routes come first, since other links would be told of their servers.  That of the system account follows its pool, so that
- * the successor reads it later.  Links come before clients, whose subscriptions would take the handles of their outlets.
+ * The order in which connections are saved and restored.  Routes come first; otherwise the other
+ * links would be told of their servers as if those were new.  The system account's route follows
+ * the pooled ones, so that the next front reads it later.  Links come before clients, whose
+ * subscriptions would otherwise take the handles that the links must keep (server_link.id).
  */
 enum pass { PASS_ROUTES, PASS_SYSTEM_ROUTES, PASS_GATEWAYS, PASS_LEAVES, PASS_CLIENTS, PASSES };
 
@@ -183,7 +188,8 @@ pack_rest(struct shared *sh, struct image_out *out, struct pack_sockets *sockets
 	cluster_pack(sh->cluster, out);
 	gateways_pack(sh->gateways, out);
 	for (enum pass pass = 0; pass < PASSES; pass++) {
-		if (pass == PASS_CLIENTS) /* the brokers subscribe too */
+		/* MQTT sessions also take subscription handles, so they too follow the links */
+		if (pass == PASS_CLIENTS)
 			mqtt_pack(sh, out);
 		for (unsigned i = 0; i < sh->nworkers; i++)
 			pack_conns(sh->pub[i].worker, pass, out, sockets);

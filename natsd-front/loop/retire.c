@@ -21,13 +21,14 @@
 #include "natsd-front/route/route_image.h"
 
 #define LOOK_EVERY_MS 1
-#define SILENT_MS 100 /* a client that does not log in, or takes no output, is awaited so long */
+#define SILENT_MS 100 /* longest wait for a client that does not log in, or reads no output */
 #define REQUESTS_MS 3000
 #define OUTPUT_MS 1000
 #define BACKLOG_MS 3000
 #define DETACHES_PER_TURN 128
-#define UNKEPT_LOGGED 3 /* connections, for each reason and worker */
-/* These end without any input from clients, and soon. */
+/* each worker logs at most this many connections per reason why they cannot be kept */
+#define UNKEPT_LOGGED 3
+/* Pauses of a connection that end soon, and without input from any client. */
 #define SHORT_PAUSES (CONN_PAUSE_RING | CONN_PAUSE_ORDER | CONN_PAUSE_ROLE | CONN_PAUSE_MARK)
 
 static bool
@@ -42,7 +43,7 @@ all_slots(const struct worker *w)
 	return (w->conns.size + w->server_conns.size);
 }
 
-/* Of any kind.  NULL: none, or it is closing. */
+/* The client or link in a slot below all_slots().  NULL: none, or it is closing. */
 static struct conn *
 conn_at(const struct worker *w, uint32_t slot)
 {
@@ -99,7 +100,8 @@ any_link_greets(const struct worker *w)
 	return (false);
 }
 
-/* Afterwards no route begins to move. */
+/* Closes the links whose handshake is unfinished.  A route changes its worker only at the end of
+ * its handshake, so no such move begins after this. */
 static void
 close_greeting_links(struct worker *w)
 {
@@ -116,7 +118,8 @@ is_chosen(const struct conn *c)
 	return ((c->flags & CONN_RETIRING) != 0);
 }
 
-/* A device is closed at once, so that kept clients get its Will. */
+/* Marks for closing up to `quota` clients that the hand-over does not keep.  An MQTT client is
+ * closed at once, so that the kept clients get its Will. */
 static void
 choose(struct worker *w, uint32_t quota)
 {
@@ -143,7 +146,8 @@ holds_input(const struct conn *c)
 	return (is_chosen(c) && c->at != NULL && (c->paused & ~soon) == 0);
 }
 
-/* Other servers go on sending requests, so the ring need not become empty. */
+/* Whether natsd-js has finished the requests that were sent before the first call.  The ring may
+ * never become empty, since other servers go on sending. */
 static bool
 js_has_finished(struct worker *w)
 {
@@ -177,7 +181,7 @@ shut_down(struct conn *c)
 		conn_close(c, REASON_SHUTDOWN);
 }
 
-/* The clients first get what the other workers have sent for them. */
+/* Closes the clients that are not kept, after delivering what other workers have sent for them. */
 static void
 close_clients(struct worker *w)
 {
@@ -196,7 +200,8 @@ output_left(const struct worker *w)
 	size_t n = 0;
 
 	for (const struct conn *c = w->lingering.head; c != NULL; c = c->next)
-		n += 1 + c->out.pending + unsent_bytes(c->fd); /* TLS or WebSocket may hold the last bytes */
+		/* at least 1, since the TLS or WebSocket layer may still hold bytes */
+		n += 1 + c->out.pending + unsent_bytes(c->fd);
 	for (uint32_t i = 0; i < w->retire.nsockets; i++)
 		n += unsent_bytes(w->retire.sockets[i]);
 	return (n);
@@ -218,7 +223,8 @@ output_is_done(struct worker *w)
 	return (left == 0 || !is_within(w, r->moved_at, SILENT_MS));
 }
 
-/* Otherwise the stop would wait for them once more. */
+/* Gives up on closed connections that still have output, so that the worker's stop does not wait
+ * for them again. */
 static void
 drop_output(struct worker *w)
 {
@@ -239,7 +245,7 @@ drop_output(struct worker *w)
 		log_warn("Connections that were closed before they had taken all their output: %u", n);
 }
 
-/* ---- the count and the pause ---- */
+/* ---- counting the connections that can be kept, and pausing them ---- */
 
 static bool
 counts_as_kept(const struct conn *c, struct local_counted *count)
@@ -251,7 +257,11 @@ counts_as_kept(const struct conn *c, struct local_counted *count)
 	return (why == KEEP_IT);
 }
 
-/* A route may be between two workers.  So ROUTE_WORKER counts all as keepable, and each worker subtracts its own that are not. */
+/*
+ * Tells the main thread how many connections a hand-over can keep.  A route may be moving between
+ * workers, so ROUTE_WORKER counts all routes as keepable, and each worker subtracts those of its
+ * own that are not.
+ */
 static void
 tell_count(struct worker *w)
 {
@@ -277,7 +287,8 @@ tell_count(struct worker *w)
 	worker_say_main(w, LOCAL_COUNTED, &count, sizeof(count));
 }
 
-/* What cannot be kept by now has only just come from another worker, or cannot leave OpenSSL at this moment. */
+/* True: the connection is ready for the hand-over; otherwise it is closed.  At this late stage that
+ * only happens if it has just come from another worker, or cannot be detached from OpenSSL now. */
 static bool
 keep_or_close(struct conn *c)
 {
@@ -294,7 +305,8 @@ keep_or_close(struct conn *c)
 	return (false);
 }
 
-/* OpenSSL takes too long for the pause, so the clients are served meanwhile. */
+/* Detaches some TLS connections from OpenSSL; true when all are done.  That is slow, so it is
+ * spread over turns in which clients are still served. */
 static bool
 detach_some(struct worker *w)
 {
@@ -315,7 +327,8 @@ carries_raft(const struct conn *c)
 	return (c->worker->settings->o.js_cluster_size > 0 && (c->listener != LISTENER_LEAF || c->account->id == ACCOUNT_SYSTEM));
 }
 
-/* Unsent output would not move during the pause.  Its announcement, or natsd-raft's request for patience, may stand there. */
+/* Whether the link's unsent output may contain the notice of our pause, or natsd-raft's request to
+ * delay elections.  They must go out first, since nothing is written during the pause. */
 static bool
 may_hold_back_notice(const struct conn *c)
 {
@@ -356,12 +369,13 @@ pause_all(struct worker *w)
 			conn_pause(conn_at(w, i), CONN_PAUSE_SESSION, (struct mono){ 0 });
 }
 
-/* ---- the steps ---- */
+/* ---- the steps of a hand-over ---- */
 
 void
 retire_enter(struct worker *w, const struct local_retire *m)
 {
-	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0) /* it is cancelled, but the main thread expects an answer */
+	/* an unfinished count is cancelled, but the main thread still expects its answer */
+	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0)
 		tell_count(w);
 	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX,
 		.has_lost_link = w->retire.has_lost_link };
@@ -385,7 +399,8 @@ retire_enter(struct worker *w, const struct local_retire *m)
 		pause_all(w);
 }
 
-/* RETIRE_REPLIES has begun behind all that natsd-js had written (loop/turn.c), which now has to reach the other workers. */
+/* Whether this worker has finished the present step.  RETIRE_REPLIES begins only after natsd-js's
+ * earlier output was read (loop/turn.c), so it just has to pass that on to the other workers. */
 static bool
 is_done(struct worker *w)
 {

@@ -29,13 +29,16 @@
 #include "natsd-front/worker/worker.h"
 #include "natsd-front/mqtt/mqtt.h"
 
-#define REST_SECONDS 3		/* seconds after work in which memory is given back */
+/* an idle worker wakes once a second for this long, to release memory */
+#define REST_SECONDS 3
 #define ROLE_POLL_MS WHEEL_TICK_MS
-#define BELL_CLEAR_EVERY 256	/* a bell that is a pipe must not get full */
+/* wake-ups between two drains of the bell, which may be a pipe and must not fill up */
+#define BELL_CLEAR_EVERY 256
 
 /* ---- rings that this thread consumes ---- */
 
-/* fn for each of them until it says false.  While one is awaited, the others have to wait. */
+/* Calls fn for each incoming ring until it returns false.  While the worker waits for a record in
+ * w->awaited, only that ring and the main thread's are visited. */
 static bool
 each_ring(struct worker *w, bool (*fn)(struct ring *))
 {
@@ -73,7 +76,11 @@ turn_hear_main(struct worker *w)
 	struct ring_rec rec;
 
 	while (ring_peek(w->main.from, &rec) == 1) {
-		/* These follow whatever natsd-js wrote before the supervisor spoke.  A halted worker would keep this one waiting. */
+		/*
+		 * These three wait until all earlier output of natsd-js is handled, to keep the
+		 * order of events.  Not while the workers halt, since one that has halted could
+		 * block that for ever.
+		 */
 		if ((rec.type == LOCAL_SETTINGS || rec.type == LOCAL_PEER_STATE || rec.type == LOCAL_RETIRE) &&
 		    !peer_caught_up(w->peers[PEER_JS]) && !w->shared->halting)
 			return;
@@ -187,7 +194,8 @@ stop_when_done(struct worker *w)
 	worker_say_main(w, LOCAL_STOPPED, NULL, 0);
 }
 
-/* Routes wait in no other lists. */
+/* Tells the other workers that this one has passed on all that it has read from routes.  A route
+ * with pending input would be in one of the lists that are tested here. */
 static void
 note_rest(struct worker *w)
 {
@@ -246,7 +254,7 @@ turn_leave(struct worker *w)
 	owner_note_turn(OWNER_NOBODY);
 }
 
-/* ---- waiting ---- */
+/* ---- waiting for events ---- */
 
 static void
 earlier(struct mono *when, struct mono other)
@@ -268,7 +276,8 @@ turn_next_wake(const struct worker *w)
 	if (w->rest_due > 0 || w->reply_paths != NULL)
 		earlier(&when, mono_add_ns(w->second, NS_PER_S));
 	else if (gateways_of(w) != NULL && gateways_due(gateways_of(w)).ns != 0)
-		earlier(&when, mono_add_ns(gateways_due(gateways_of(w)), NS_PER_S)); /* second_work() is due then */
+		/* a second later, so that second_work() is sure to run */
+		earlier(&when, mono_add_ns(gateways_due(gateways_of(w)), NS_PER_S));
 	if (w->stopping)
 		earlier(&when, w->stop_by);
 	earlier(&when, w->retire.look_at);
@@ -318,19 +327,19 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	/* Edge-triggered: each ring of the bell is seen once, and it need not be emptied for
-	 * that. */
+	/* The event is edge-triggered, so each wake-up is seen without draining the bell. */
 	if ((w->rung + 1) % BELL_CLEAR_EVERY == 0)
 		doorbell_clear(&w->shared->pub[w->index].bell);
 	turn_enter(w);
 	w->rung++;
 }
 
-/* Something that no ring tells of. */
+/* Whether the worker has work that does not show in its incoming rings. */
 static bool
 has_duty(const struct worker *w)
 {
-	/* The ring they wait for got room after this turn had looked at them. */
+	/* The last two terms: a ring got room after this turn had checked the connections that wait
+	 * for it. */
 	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped || cluster_is_due(w) ||
 	    (w->awaited == NULL && sequencer_has_input(w)) ||
 	    (!w->congested && w->ring_wait.head != NULL) ||
@@ -374,8 +383,9 @@ may_sleep(struct worker *w)
 }
 
 /*
- * The event loop's clock moves in steps of up to 10 ms, which would prolong a hold of 5 ms (deliver/stall.h) by more than half.
- * So its end is awaited outside of the loop.  False: none is near.
+ * If a publisher is held back (deliver/stall.h) and the next timer is near, waits for it in ppoll()
+ * and returns true.  The event loop's clock moves in steps of up to 10 ms, which would prolong a
+ * hold of 5 ms by more than half.
  */
 static bool
 await_end_of_hold(const struct worker *w)
@@ -391,8 +401,9 @@ await_end_of_hold(const struct worker *w)
 }
 
 /*
- * Polling only asks the loop's descriptor, so each wait runs the loop once, and a turn follows every
- * callback.  A loop without a descriptor (base_fd.h) sleeps at once.
+ * Callback of waiter_await(); true if the event loop has run.  Polling only tests the loop's
+ * descriptor, so the loop runs once per wait and a turn follows its callbacks.  A loop without a
+ * descriptor (base_fd.h) blocks at once.
  */
 static bool
 look_for_events(void *arg, bool block)
@@ -406,7 +417,7 @@ look_for_events(void *arg, bool block)
 	return (true);
 }
 
-/* For the seating, time spent polling is idle time too. */
+/* Time spent polling counts as sleep in slept_ns, by which workers are assigned to threads. */
 static void
 sleep_until_event(struct worker *w)
 {
@@ -471,7 +482,7 @@ turn_loop(void *arg)
 	return (NULL);
 }
 
-/* ---- making ---- */
+/* ---- setup ---- */
 
 int
 turn_make_events(struct worker *w)
@@ -482,8 +493,9 @@ turn_make_events(struct worker *w)
 	if (cfg == NULL)
 		return (-1);
 	/*
-	 * No precise timers: they cost a system call a turn.  No change list either: a socket that
-	 * is closed and its number that comes back in one turn would look like nothing happened.
+	 * No EVENT_BASE_FLAG_PRECISE_TIMER: it costs a system call in each turn.  No epoll change
+	 * list either: it would miss a socket that is closed and whose descriptor is reused in the
+	 * same turn.
 	 */
 	event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_IGNORE_ENV |
 	    EVENT_BASE_FLAG_NO_CACHE_TIME);

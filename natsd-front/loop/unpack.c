@@ -30,7 +30,7 @@
 #include "natsd-front/role/watch.h"
 #include "natsd-front/route/route_image.h"
 
-#define NUMBER_MAX (UINT64_C(1) << 62) /* for one that must go on rising */
+#define NUMBER_MAX (UINT64_C(1) << 62) /* highest restored counter, so that none can wrap */
 
 static struct worker *
 worker_at(const struct unpack *u, uint32_t index, struct err *e)
@@ -43,7 +43,8 @@ worker_at(const struct unpack *u, uint32_t index, struct err *e)
 
 /* ---- the server ---- */
 
-/* The limits on connections were applied when these came, so they are skipped as in a reload. */
+/* Sets w->reloading, so that connection limits are skipped as in a reload: the previous front has
+ * applied them already. */
 static int
 on_server(struct shared *sh, const struct image_server *r, struct err *e)
 {
@@ -117,10 +118,12 @@ on_client_part(struct conn *c, const struct image_record *r, struct err *e)
 
 static const struct heir {
 	const struct conn_kind *kind;
-	unsigned origins;	   /* the listeners that accept it, and whether it can be dialled, as all links can */
-	enum listener_id listener; /* of a dialled one */
+	/* BY() bits of the listeners that accept this kind; links also have DIALLED */
+	unsigned origins;
+	enum listener_id listener; /* the listener that an outgoing connection is assigned to */
 	int (*begin)(struct conn *, struct err *); /* may be NULL */
-	int (*part)(struct conn *, const struct image_record *, struct err *); /* those that on_conn_part() does not know */
+	/* restores the records that are specific to this kind */
+	int (*part)(struct conn *, const struct image_record *, struct err *);
 } heirs[IMAGE_KIND_MQTT + 1] = {
 	[IMAGE_KIND_CLIENT] = { &client_kind, BY(CLIENT) | BY(WEBSOCKET) | BY(UNIX), .part = on_client_part },
 	[IMAGE_KIND_MQTT] = { &mqtt_kind, BY(MQTT) | BY(WEBSOCKET), .part = mqtt_client_unpack },
@@ -129,7 +132,8 @@ static const struct heir {
 	[IMAGE_KIND_LEAF] = { &leaf_kind, BY(LEAF) | BY(WEBSOCKET) | DIALLED, LISTENER_LEAF, leaf_inherit, leaf_unpack },
 };
 
-/* The JWT of its user, account or operator no longer holds.  Such a link could not return, so it ends alone, as at any expiry. */
+/* Whether the connection was closed because the JWT of its user, account or operator is no longer
+ * valid.  Such a link could not reconnect either, so its loss does not fail the whole hand-over. */
 static bool
 has_outlived_jwt(const struct conn *c)
 {
@@ -167,7 +171,7 @@ on_conn(struct unpack *u, const struct image_conn *r, struct err *e)
 	return (heir->begin != NULL ? heir->begin(u->conn, e) : 0);
 }
 
-/* All parts of the connection have come. */
+/* Called when all records of u->conn have been read. */
 static int
 finish_conn(struct unpack *u, struct err *e)
 {
@@ -235,7 +239,7 @@ on_conn_part(const struct unpack *u, struct conn *c, const struct image_record *
 	}
 }
 
-/* ---- roles ---- */
+/* ---- natsd-js and natsd-raft ---- */
 
 static int
 on_peer(struct unpack *u, const struct image_peer *r, struct err *e)
@@ -254,7 +258,8 @@ on_peer(struct unpack *u, const struct image_peer *r, struct err *e)
 	return (rc);
 }
 
-/* A role that does not run could never take back what an image has made up for it. */
+/* Whether that program is running.  Saved subscriptions of one that is not are ignored, since
+ * nothing would ever remove them. */
 static bool
 runs(const struct unpack *u, uint32_t role)
 {
@@ -290,7 +295,7 @@ on_whole(struct unpack *u, const struct image_record *r, struct err *e)
 	case IMAGE_CENSUS:
 	case IMAGE_REPORT:
 		return (census_unpack(sh->census, r, e));
-	case IMAGE_ANNOUNCED: /* a reload may have removed the last remote */
+	case IMAGE_ANNOUNCED: /* no sh->links if a reload has removed the last leaf remote */
 		return (sh->links != NULL ? interest_set_unpack(sh->links, &r->announced, e) : 0);
 	case IMAGE_REPLY:
 		return (replies_unpack(sh, &r->reply, e));
@@ -358,7 +363,7 @@ unpack_serve(struct unpack *u)
 	for (uint32_t i = 0; i < u->nbodies; i++)
 		blob_drop(u->shared->pub[0].worker->mem.blobs, u->bodies[i].blob);
 	free(u->bodies);
-	if (u->conn != NULL) /* the image was refused in its midst */
+	if (u->conn != NULL) /* unpacking failed in the middle of this connection */
 		conn_close(u->conn, REASON_READ_ERROR);
 	if (u->shared->links != NULL)
 		interest_set_serve(u->shared->links);
