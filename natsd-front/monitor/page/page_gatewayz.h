@@ -1,5 +1,6 @@
 /*
- * page_gatewayz - what other pages show of gateways.  The facts need the workers.
+ * page_gatewayz - the sections on gateways in other monitoring pages.  The struct facts must
+ * include the workers' snapshots (facts_needs.workers).
  */
 #ifndef FRONT_PAGE_GATEWAYZ_H
 #define FRONT_PAGE_GATEWAYZ_H
@@ -7,9 +8,12 @@
 #include "natsd-front/monitor/page/metrics.h"
 #include "natsd-front/monitor/page/page.h"
 
-void page_gateways_varz(struct json_out *, const struct facts *);   /* the key "gateway" */
-void page_gateways_statsz(struct json_out *, const struct facts *); /* "gateways", if any */
-void page_gateways_states(struct json_out *, const struct facts *); /* likewise, below "natsd" */
+/* Writes the key "gateway" of /varz. */
+void page_gateways_varz(struct json_out *, const struct facts *);
+/* Writes the key "gateways" of STATSZ, if there are any. */
+void page_gateways_statsz(struct json_out *, const struct facts *);
+/* Writes the gateways' states and reply counters into the object "natsd", if there are any. */
+void page_gateways_states(struct json_out *, const struct facts *);
 void page_gateways_metrics(struct metrics *, const struct facts *);
 
 #endif

@@ -1,4 +1,5 @@
-/* The findings of a survey as metrics, and the codes of the consumers, mirrors and sources that are held up. */
+/* Metrics for the server's problems (problem/survey.h), and for the consumers, mirrors and sources
+ * that cannot make progress, by cause. */
 #include "config.h"
 
 #include <stdlib.h>
@@ -10,18 +11,18 @@
 
 #define TALLY_MAX ((size_t)1 << 20)
 
-struct count { /* there are as many as codes */
+struct count { /* how many consumers, mirrors or sources (`kind`) are stuck for one cause */
 	const char *kind;
 	char *code;
 	uint64_t n;
 };
 
 struct held_up {
-	struct buf counts; /* struct count */
+	struct buf counts; /* array of struct count */
 	bool failed;
 };
 
-/* ---- the survey ---- */
+/* ---- the server's problems ---- */
 
 static void
 write_causes(struct metrics *m, const struct survey *s, bool hints)
@@ -66,7 +67,7 @@ write_survey(struct metrics *m, const struct survey *s)
 	write_replicas(m, &s->of[PROBLEM_REPLICA_LAGGING], "lagging");
 }
 
-/* ---- what is held up ---- */
+/* ---- consumers, mirrors and sources that are stuck ---- */
 
 static struct count *
 counts_of(const struct held_up *h, size_t *n)

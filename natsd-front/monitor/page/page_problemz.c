@@ -1,4 +1,5 @@
-/* /problemz: the findings of a survey with their sentences and cures, which the status page shows. */
+/* /problemz: the server's present problems, each with its description and remedy.  The status page
+ * shows them. */
 #include "config.h"
 
 #include "natsd-front/monitor/page/page.h"

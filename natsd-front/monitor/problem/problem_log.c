@@ -12,25 +12,25 @@
 #define EVERY_NS (10 * NS_PER_S)
 #define MINUTE_NS (60 * NS_PER_S)
 
-struct episode { /* a finding that each survey since then has had */
-	char *subject; /* NULL: the place is free */
+struct episode { /* a problem that every check has found, beginning at `since` */
+	char *subject; /* what it concerns, such as a stream; NULL: this slot is free */
 	struct mono since;
 	bool is_logged;
 };
 
 struct problem_log {
-	struct helper_job job; /* first */
+	struct helper_job job; /* must be first, for casts */
 	struct shared *shared;
 
-	/* The first worker's */
+	/* Only worker 0 uses these. */
 	struct mono due;
 	bool is_busy;
 
-	/* The helper's */
+	/* Only the helper thread uses this. */
 	struct episode episodes[PROBLEMS][FINDINGS_MAX];
 };
 
-/* ---- on the helper ---- */
+/* ---- on the helper thread ---- */
 
 static bool
 is_found(const struct findings *found, const struct episode *e)
@@ -41,7 +41,8 @@ is_found(const struct findings *found, const struct episode *e)
 	return (false);
 }
 
-/* What a survey may have overlooked does not end in the log.  Its waiting time begins again, though. */
+/* Forgets the problems that the survey no longer lists.  If the survey is incomplete, those that
+ * were logged are kept, so that no false end is logged. */
 static void
 end_episodes(struct episode *episodes, enum problem p, const struct survey *s)
 {
@@ -59,7 +60,7 @@ end_episodes(struct episode *episodes, enum problem p, const struct survey *s)
 	}
 }
 
-/* NULL: no room, or no memory. */
+/* Finds or adds the entry for this subject.  NULL: no free slot, or no memory. */
 static struct episode *
 episode_of(struct episode *episodes, struct str subject, struct mono now)
 {
@@ -145,7 +146,7 @@ on_drop(struct helper_job *job)
 	(void)job;
 }
 
-/* A server that is leaving closes its links on purpose. */
+/* No check during shutdown or lame duck mode, when links are closed on purpose. */
 void
 problem_log_tick(struct worker *w)
 {

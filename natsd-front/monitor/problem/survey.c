@@ -83,7 +83,7 @@ is_listed(const struct findings *of, struct str subject)
 	return (false);
 }
 
-/* Several blocks may use one file. */
+/* Reports each certificate file once, though several tls blocks may use it. */
 static void
 survey_certificates(struct survey *s, const struct facts *f)
 {
@@ -117,7 +117,8 @@ survey_space(struct survey *s, const char *what, uint64_t used, int64_t size)
 	note(s, PROBLEM_STORAGE_FULL, str_of(what), str_of(detail));
 }
 
-/* A probe has to wait for a new copy of a stream, but its operator has nothing to do. */
+/* Unlike /healthz, this check ignores a new stream replica that is still catching up, since the
+ * operator need not act on that. */
 static struct page_healthz
 health_check(const struct facts *f)
 {
@@ -189,7 +190,8 @@ note_replicas(struct survey *s, enum problem p, uint64_t groups, struct str serv
 	note_many(s, p, groups, server, str_of(detail));
 }
 
-/* Within this cluster, a missing route shows a crash long before JetStream gives the server up. */
+/* A server of this cluster without a route counts as offline: that shows a crash long before
+ * JetStream notices it. */
 static void
 survey_peer(struct survey *s, const struct facts *f, struct json_value peer)
 {
@@ -208,7 +210,8 @@ survey_peer(struct survey *s, const struct facts *f, struct json_value peer)
 	note_many(s, PROBLEM_STREAM_UNREACHABLE, sole, text_of(s, peer, "sole_example"), str_of(detail));
 }
 
-/* Nobody can log in to an expired account, and the hint account_expired stands for all that it holds up. */
+/* Problems in an expired account are not listed singly: nobody can log in to it, and the hint
+ * account_expired covers them. */
 static bool
 is_of_expired_account(struct survey *s, const struct facts *f, struct json_value object)
 {
@@ -229,7 +232,7 @@ held_up_by_expiry(struct survey *s, const struct facts *f, struct json_value acc
 	return (n);
 }
 
-/* The format is in natsd-js/trouble.h. */
+/* Adds the problems that natsd-js has reported; natsd-js/trouble.h has the format. */
 static void
 survey_trouble(struct survey *s, const struct facts *f, struct json_value trouble)
 {
@@ -286,12 +289,13 @@ survey_jetstream(struct survey *s, const struct facts *f)
 	if (foreign_leader.n > 0)
 		note(s, PROBLEM_FOREIGN_CLUSTER, foreign_leader, STR_NONE);
 	for (size_t at = 0; pick_next(faults, &at, &each);)
-		if (page_health_counts(&check, f, each) && text_of(s, each, "stream").n > 0) /* else it is unserved data */
+		/* a fault that names no stream is reported as PROBLEM_UNSERVED_DATA instead */
+		if (page_health_counts(&check, f, each) && text_of(s, each, "stream").n > 0)
 			survey_fault(s, each);
 	survey_trouble(s, f, pick(report, "trouble"));
 }
 
-/* ---- all of it ---- */
+/* ---- the whole survey ---- */
 
 void
 survey_needs(struct facts_needs *needs)

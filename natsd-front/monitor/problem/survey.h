@@ -1,6 +1,7 @@
 /*
- * survey - the only judge of what is wrong with this server.  It turns facts into findings, each a row of
- * problem_list.h with its subject.
+ * survey - the one place that decides what is wrong with this server.  It turns monitoring data
+ * (struct facts) into findings.  A finding is a row of problem_list.h and what it concerns, such as
+ * a stream or a server.
  */
 #ifndef FRONT_PROBLEM_SURVEY_H
 #define FRONT_PROBLEM_SURVEY_H
@@ -9,8 +10,9 @@
 #include "natsd-front/monitor/facts.h"
 #include "natsd-front/monitor/problem/problem_list.h"
 
-#define SURVEY_QUERY (QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH | QUERY_TROUBLE) /* what it needs of natsd-js */
-#define FINDINGS_MAX 16u /* that are listed of one problem; all are counted */
+/* the parts of natsd-js's status report that a survey needs */
+#define SURVEY_QUERY (QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH | QUERY_TROUBLE)
+#define FINDINGS_MAX 16u /* most findings listed for one problem; further ones are only counted */
 #define PROBLEM_TEXT_MAX 1280
 
 #define PROBLEM_ENUM(NAME, ...) PROBLEM_##NAME,
@@ -29,34 +31,41 @@ struct problem_row {
 
 extern const struct problem_row problem_rows[PROBLEMS];
 extern const char *const severity_names[SEVERITIES];
-extern const char *const state_names[SEVERITIES]; /* of a server, by its worst finding */
+/* "ok", "degraded" or "unavailable", by the severity of the server's worst problem */
+extern const char *const state_names[SEVERITIES];
 
 struct finding {
-	struct str subject; /* stays the same while the problem lasts; may be empty.  Clients may have chosen it. */
-	struct str detail;  /* may be empty */
-	uint64_t count;	    /* what it stands for, such as the replicas of a server */
+	/* What the problem concerns, such as a stream; may be empty, and may be text that a client
+	 * has chosen.  It stays the same while the problem lasts. */
+	struct str subject;
+	struct str detail;  /* further explanation; may be empty */
+	uint64_t count;	    /* cases that this finding covers, such as the replicas on one server */
 };
 
 struct survey { /* zeroed, it is empty */
-	struct arena memory; /* of the texts */
+	struct arena memory; /* holds the strings of the findings */
 	struct findings {
 		struct finding listed[FINDINGS_MAX];
 		unsigned n;
 		uint64_t count, unlisted;
 	} of[PROBLEMS];
-	bool is_partial; /* a worker, the supervisor or natsd-js has not answered, so there may be more */
+	/* a worker, the supervisor or natsd-js has not answered, so problems may be missing */
+	bool is_partial;
 };
 
-/* survey_needs - without the accounts, it only misses the hint that one has expired. */
+/* survey_needs - adds the data that survey_take() needs.  The accounts are optional and not added:
+ * without them only the hint about expired accounts is missing. */
 void survey_needs(struct facts_needs *);
 
 /* survey_take - fills an empty survey, which does not borrow from the facts.  0; -1: no memory.  Free it either way. */
 int survey_take(struct survey *, const struct facts *);
 void survey_free(struct survey *);
 
-enum severity survey_worst(const struct survey *); /* SEVERITY_HINT also if it has found nothing */
+/* The highest severity among the findings; SEVERITY_HINT if there are none. */
+enum severity survey_worst(const struct survey *);
 
-/* problem_sentence - with the subject in its place.  Returns `out`. */
+/* problem_sentence - writes the problem's description, with `subject` in place of "{}".  Returns
+ * `out`. */
 const char *problem_sentence(enum problem, struct str subject, char out[PROBLEM_TEXT_MAX]);
 
 #endif
