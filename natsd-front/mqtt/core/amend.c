@@ -8,7 +8,8 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define FILTERS_MIN 16u /* a smaller record costs no more than an amendment */
+/* a session with fewer filters is always saved whole, which costs no more than saving a change */
+#define FILTERS_MIN 16u
 #define SUBJECT_MAX (MQTT_SESSIONS_PREFIX_MAX + NAME_HASH_CHARS + 32)
 
 static const char *
@@ -67,9 +68,10 @@ mqtt_amend_purge(struct mqtt_session *s)
 	s->amendments = 0;
 }
 
-/* ---- loading; the context is the record ---- */
+/* ---- loading; each call's `context` holds the session record ---- */
 
-/* The index borrows from the text.  0; -1: no memory. */
+/* Merges the JSON of a session record or of an amendment into record->indexes, which then point
+ * into `text`.  Returns 0, or -1 without memory. */
 static int
 merge(struct mqtt_context *record, struct str text)
 {

@@ -15,7 +15,9 @@
 #include "natsd-front/mqtt/core/sweep.h"
 #include "natsd-front/mqtt/core/will.h"
 
-#define LEFT_MS_MAX (INT64_C(1) << 42) /* in 2109; with any expiry, its distance still fits in nanoseconds */
+/* the latest accepted disconnect time, in 2109; with any expiry added, the time from now still fits
+ * int64_t nanoseconds */
+#define LEFT_MS_MAX (INT64_C(1) << 42)
 #define FILTER_OPTIONS 0x3fu
 
 static int
@@ -30,7 +32,7 @@ no_memory(struct err *e)
 	return (err_set(e, "no memory"));
 }
 
-/* It cannot break a line of the NATS protocol. */
+/* True without white space, so that the text cannot break a line of the NATS protocol. */
 static bool
 is_word(struct str s)
 {
@@ -48,7 +50,8 @@ is_topic(struct str s)
 
 /* ---- sessions and their filters ---- */
 
-/* Whether the backlog has changed since its last save is not known, so it is saved once more. */
+/* The hand-over does not say whether the list of undelivered retained messages was saved, so
+ * backlog_changed is set and it is saved again. */
 static int
 on_session(struct mqtt_tenant *t, const struct image_mqtt_session *r, struct err *e)
 {
@@ -98,7 +101,7 @@ on_filter(struct mqtt_session *s, const struct image_mqtt_filter *r, struct err 
 	return (0);
 }
 
-/* NULL: there is none. */
+/* Part `index` of the filter with this key; NULL: there is none. */
 static struct mqtt_part *
 part_at(const struct mqtt_session *s, struct str filter, uint8_t index)
 {
@@ -136,9 +139,9 @@ on_backlog(const struct mqtt_session *s, const struct image_mqtt_backlog *r, str
 	return (0);
 }
 
-/* ---- flights ---- */
+/* ---- flights: unfinished deliveries to a client ---- */
 
-/* Where its packet identifier belongs; 0: it is no PUBLISH of that QoS. */
+/* The offset of the packet identifier in `packet`; 0: it is no valid PUBLISH of that QoS. */
 static size_t
 id_position(struct str packet, unsigned qos)
 {
@@ -270,9 +273,9 @@ mqtt_tenant_unpack(struct mqtt_tenant *t, enum image_type type, const void *fiel
 	}
 }
 
-/* ---- devices ---- */
+/* ---- devices: connected MQTT clients ---- */
 
-/* A reload may have lowered max_pending since the device connected. */
+/* The deferred output may exceed max_pending, which a reload may have lowered. */
 static int
 on_device(struct mqtt_device *d, const struct image_mqtt_device *r, struct err *e)
 {
@@ -331,7 +334,11 @@ mqtt_device_claim(struct mqtt_device *d, struct mqtt_tenant *t, struct err *e)
 
 /* ---- the broker ---- */
 
-/* Of the broker's own calls to JetStream's API, only these matter without their replies.  A device may make any, unless it is isolated. */
+/*
+ * Whether to send a request that the previous front had queued.  Nobody reads its reply, so of
+ * JetStream's API only the listed changes are useful.  Without mqtt_isolation all pass, since a
+ * client may have published them.
+ */
 static bool
 is_worth_sending(const struct mqtt_tenant *t, struct str subject)
 {
@@ -353,7 +360,8 @@ mqtt_request_unpack(struct mqtt_tenant *t, const struct image_mqtt_request *r)
 	    str_starts(r->subject, STR(MQTT_RETAINED_PREFIX)));
 }
 
-/* The sweep finds the sessions that had not settled, and repeats one that the hand-over has cut short. */
+/* mqtt_sweep() scans the stored sessions.  That finds those that were too busy to be handed over,
+ * and repeats a scan that the hand-over has cut short. */
 void
 mqtt_broker_continue(struct mqtt_broker *b)
 {
@@ -365,7 +373,9 @@ mqtt_broker_continue(struct mqtt_broker *b)
 			SLIST_REMOVE_HEAD(&t->inherited, inherited);
 			mqtt_session_continue(s);
 		}
-		if (mqtt_has_peers(t) && mqtt_api_domain(t).n > 0) /* a peer's save may be the first acknowledgement */
+		/* the domain is needed to recognise another server's save of a session, which may
+		 * come before any acknowledgement of our own */
+		if (mqtt_has_peers(t) && mqtt_api_domain(t).n > 0)
 			mqtt_ask_domain(t);
 		mqtt_sweep(t);
 	}

@@ -26,10 +26,10 @@
 #include "natsd-front/mqtt/core/will.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define REVIEW_MS 1000 /* after a failure, until a record that has to expire is read again */
+#define REVIEW_MS 1000 /* wait after a failure before a session that must expire is loaded again */
 #define EVICTIONS_MAX 4
 
-/* NULL: no memory.  The session of another ID with the same hash is found too. */
+/* NULL: no memory.  The lookup is by hash, so the result may belong to another client ID. */
 static struct mqtt_session *
 find_or_make(struct mqtt_tenant *t, const char *id)
 {
@@ -82,7 +82,7 @@ mqtt_sessions_free(struct mqtt_tenant *t)
 	id_table_free(&t->sessions);
 }
 
-/* ---- without a device ---- */
+/* ---- sessions without a connected client ---- */
 
 static int64_t
 after_leaving(const struct mqtt_session *s, uint32_t seconds)
@@ -145,9 +145,9 @@ set_timer(struct mqtt_session *s)
 }
 
 /*
- * Any server that loads a record may find its Will due.  The one whose save replaces that record
- * publishes it, so a Will comes once, and before the messages of the next connection.  If JetStream
- * does not answer, a second Will is better than none.  True: it was published.
+ * Publishes a claimed Will, and returns true if it did.  Any server that loads the session may find
+ * the Will due; only the one whose save replaces that record publishes it.  So it comes once, and
+ * before the next connection's messages.  If the save fails, a second Will is better than none.
  */
 static bool
 settle_will(struct mqtt_session *s)
@@ -201,7 +201,7 @@ erase(struct mqtt_session *s)
 	s->seq = 0;
 }
 
-/* To the broker of the next front, since no other event waits. */
+/* True during a hand-over if no other event waits, so that the next front can finish the work. */
 static bool
 may_leave_work(const struct mqtt_session *s)
 {
@@ -217,7 +217,8 @@ step_idle(struct mqtt_session *s)
 	if (s->seq != 0 && !is_expired(s) && mqtt_owner_is_gone(s->tenant, s->owner, s->issued))
 		expire_now(s, "its user was removed or revoked");
 	if (is_will_due(s) && must_claim_will(s)) {
-		if (may_leave_work(s)) { /* the answer to a claim might come too late for this broker */
+		/* the reply to the save might come only after the hand-over */
+		if (may_leave_work(s)) {
 			set_timer(s);
 			return (MQTT_SETTLED);
 		}
@@ -292,7 +293,7 @@ step_failed(struct mqtt_session *s)
 	if (s->device != NULL)
 		detach(s);
 	if (s->forestalled && s->will_stored && mqtt_has_peers(s->tenant))
-		mqtt_will_end(s, false); /* the other server has it */
+		mqtt_will_end(s, false); /* the server that saved first publishes the Will */
 	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
 		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, REVIEW_MS));
 	end_eviction(s, MQTT_EVICTION_FAILED);
@@ -300,13 +301,14 @@ step_failed(struct mqtt_session *s)
 	mqtt_record_clear(s, false);
 	s->failed = s->forestalled = s->loaded = s->dirty = false;
 	s->seq = s->peer_seq = 0;
-	s->tenant->has_streams = false; /* one may have been deleted */
+	s->tenant->has_streams = false; /* check the streams again: one may have been deleted */
 	return (MQTT_SETTLED);
 }
 
-/* ---- eviction ---- */
+/* ---- eviction: an operator ends a session ---- */
 
-/* The save closes a device on another server, and lets a sweep finish the job after a crash. */
+/* Saves the session as expired before it is erased.  That disconnects its client on another server,
+ * and lets the scan of stored sessions finish the job after a crash. */
 static enum mqtt_state
 step_evict_record(struct mqtt_session *s)
 {
@@ -336,7 +338,7 @@ step_evict(struct mqtt_session *s)
 	return (MQTT_SETTLED);
 }
 
-/* ---- with a device ---- */
+/* ---- sessions with a connected client ---- */
 
 static enum mqtt_state
 step_backlog_saved(struct mqtt_session *s)
@@ -356,7 +358,8 @@ step_save_backlog(struct mqtt_session *s)
 	return (MQTT_SAVING_BACKLOG);
 }
 
-/* What is left of the backlog is saved afterwards: the device need not wait for that. */
+/* Fetches retained messages.  The progress is saved later (backlog_due), so that the client need
+ * not wait for that. */
 static enum mqtt_state
 step_fetch(struct mqtt_session *s)
 {
@@ -374,7 +377,8 @@ step_acknowledge(struct mqtt_session *s)
 	return (MQTT_FETCHING);
 }
 
-/* What the SUBACK promises is stored first.  A filter whose consumer failed leaves the record again. */
+/* Saves the session before SUBACK: with the retained messages that are still to be sent, and
+ * without any filter whose consumer could not be created. */
 static enum mqtt_state
 step_measured(struct mqtt_session *s)
 {
@@ -429,7 +433,7 @@ is_stranger(const struct mqtt_session *s, const struct mqtt_device *d)
 	    s->owner != d->user);
 }
 
-/* True: the session is another user's, and the device is being closed. */
+/* True: the session belongs to another user, and the client is being disconnected. */
 static bool
 refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
 {
@@ -439,7 +443,8 @@ refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
 	return (true);
 }
 
-/* A clean session lasts while its device is connected, which may be to another server. */
+/* A session without an expiry interval that another server has saved counts as alive, since its
+ * client may be connected there. */
 static bool
 is_alive(const struct mqtt_session *s)
 {
@@ -538,7 +543,7 @@ step_take_over(struct mqtt_session *s)
 
 typedef enum mqtt_state step_fn(struct mqtt_session *);
 
-/* NULL: no event waits. */
+/* The step for the most urgent pending event; NULL: there is none. */
 static step_fn *
 step_for_event(const struct mqtt_session *s)
 {
@@ -557,14 +562,15 @@ step_for_event(const struct mqtt_session *s)
 	return (NULL);
 }
 
-/* Fetching lasts as long as the device takes to read, so the next broker does the rest. */
+/* Whether the next front will fetch the remaining retained messages.  A hand-over cannot wait for
+ * them, since that takes as long as the client needs to read them. */
 static bool
 leaves_backlog(const struct mqtt_session *s)
 {
 	return (may_leave_work(s) && s->fetch != NULL && s->device != NULL);
 }
 
-/* What follows when the calls of the present state are answered. */
+/* The step to take once all requests of the present state are answered; NULL: none. */
 static step_fn *
 next_step(const struct mqtt_session *s)
 {
@@ -722,7 +728,7 @@ mqtt_session_timer(struct wheel_timer *timer, void *unused)
 	mqtt_session_proceed(s);
 }
 
-/* ---- from the broker of the previous front ---- */
+/* ---- sessions handed over by the previous front ---- */
 
 struct mqtt_session *
 mqtt_session_inherit(struct mqtt_tenant *t, struct str id)
@@ -733,7 +739,8 @@ mqtt_session_inherit(struct mqtt_tenant *t, struct str id)
 	return (find_or_make(t, text));
 }
 
-/* A device that was refused has no subscriptions, so a review would acknowledge the messages that wait for it. */
+/* A client that this front has refused is skipped: it has no subscriptions, so its waiting messages
+ * would be acknowledged and lost. */
 static void
 continue_with_device(struct mqtt_session *s)
 {
@@ -752,7 +759,7 @@ mqtt_session_continue(struct mqtt_session *s)
 	mqtt_will_drop_forbidden(s);
 	if (s->device != NULL) {
 		continue_with_device(s);
-	} else if (s->left_ms == 0) { /* its device was not kept */
+	} else if (s->left_ms == 0) { /* its client was closed in the hand-over */
 		suspend(s);
 		s->dirty = true;
 	} else {

@@ -21,14 +21,14 @@
 
 #define CONFLICTS_MAX 3
 
-/* ---- the member `retained`; invalid entries are ignored ---- */
+/* ---- the record's JSON key "retained": the retained messages that are not delivered yet ---- */
 
-struct entry { /* of a part */
+struct entry { /* the undelivered retained messages of one subscription */
 	uint64_t next, last;
-	struct buf sent; /* the elements of that list */
+	struct buf sent; /* JSON: [sequence,packet id,QoS] of each unacknowledged one */
 };
 
-/* NULL: no memory, which the scratch arena notes. */
+/* Finds or adds the part's entry.  NULL: no memory, and the scratch arena is marked as failed. */
 static struct entry *
 entry_of(struct name_list *entries, const struct mqtt_part *p)
 {
@@ -68,7 +68,8 @@ add_flights(struct name_list *entries, const struct mqtt_flights *queue)
 	return (rc);
 }
 
-/* A member that is an object and is left out when empty begins with its first key. */
+/* Writes a key of the object `group`.  That is opened at its first key, so an empty one is left
+ * out. */
 static void
 write_key(struct json_out *j, const char *group, const char *key)
 {
@@ -126,7 +127,7 @@ write_backlog(struct json_out *j, struct mqtt_session *s)
 	name_list_free(&entries);
 }
 
-/* 0: the next element is missing, or no number up to `max`. */
+/* The array's next element; 0 if it is missing, or is not a number up to `max`. */
 static uint64_t
 next_number(struct json_value array, size_t *at, uint64_t max)
 {
@@ -215,7 +216,7 @@ write_deliveries(struct json_out *j, struct mqtt_session *s)
 	}
 }
 
-/* Empty: no memory. */
+/* The session's record as JSON; empty: no memory. */
 static struct str
 encode(struct mqtt_session *s)
 {
@@ -285,7 +286,8 @@ mqtt_record_save(struct mqtt_session *s)
 	s->dirty = false;
 }
 
-/* The sweep looks for shared subscriptions only in records. */
+/* A shared subscription needs a full save, since the scan of stored sessions (sweep.c) does not
+ * look for one in amendments. */
 void
 mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
 {
@@ -305,7 +307,7 @@ mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
 	s->dirty = false;
 }
 
-/* 0: the text is no hash. */
+/* The text of a name_hash() as a table key; 0: it has the wrong length. */
 static uint64_t
 key_of(struct str hash)
 {
@@ -341,7 +343,7 @@ mqtt_record_saved_elsewhere(void *tenant, const struct msg *m)
 	}
 }
 
-/* ---- forgetting ---- */
+/* ---- clearing a session ---- */
 
 void
 mqtt_record_clear(struct mqtt_session *s, bool erase)
@@ -369,7 +371,7 @@ mqtt_record_unload(struct mqtt_session *s)
 
 /* ---- loading: the record is not trusted ---- */
 
-/* A server without peers may have had another name before its restart. */
+/* Without links every record is our own: the server may have had another name before a restart. */
 bool
 mqtt_record_is_foreign(const struct mqtt_tenant *t, struct json_value record)
 {
@@ -396,7 +398,7 @@ load_consumer(struct mqtt_part *p, struct json_value config)
 	}
 }
 
-/* 0, also for a filter that is skipped as invalid; -1: no memory. */
+/* Returns 0, also if the filter is skipped as invalid, or -1 without memory. */
 static int
 load_filter(struct mqtt_session *s, const struct mqtt_context *record, const struct name_entry *sub)
 {
@@ -435,7 +437,8 @@ load(struct mqtt_session *s, const struct mqtt_context *merged)
 			mqtt_session_fail(s, "loading session record", "out of memory");
 	if (pick_indexed(latest, STR("pubrel")).kind == JSON_OBJECT) {
 		mqtt_releases_name(s);
-		/* The client would drop a message whose identifier still awaits a PUBREL. */
+		/* Start at a random packet identifier: the client would drop a message that reuses
+		 * one for which it still awaits PUBREL. */
 		s->last_id = (uint16_t)mqtt_random(s->tenant->broker);
 		(void)num_parse_u64(pick_indexed(latest, STR("ledger")).text, 0, UINT32_MAX, &token);
 		mqtt_ledger_load(s, token);

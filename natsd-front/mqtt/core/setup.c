@@ -8,12 +8,12 @@
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/streams.h"
 
-#define REPLICAS_MAX 3 /* unless configured */
+#define REPLICAS_MAX 3 /* most replicas of an MQTT stream, unless stream_replicas is set */
 
 static const struct stream {
 	const char *name, *content;
-	const char *prefix; /* NULL: that of sessions */
-	bool interest;	    /* otherwise it keeps one message for each subject */
+	const char *prefix; /* the start of its subjects; NULL: mqtt_sessions_prefix() */
+	bool interest;	    /* interest retention; false: it keeps one message for each subject */
 	bool keeps_first;
 } streams[] = {
 	{ MQTT_SESSIONS, "sessions", NULL, false, false },
@@ -30,7 +30,8 @@ on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_session_fail(call->session, streams[call->tag].name, r->error);
 }
 
-/* By default the size of the cluster: its route URLs, or its servers if it has only one URL. */
+/* Unless configured, the number of route URLs or, with at most one URL, of servers in the cluster;
+ * at most REPLICAS_MAX. */
 static int64_t
 replicas_for(const struct mqtt_tenant *t)
 {
@@ -43,7 +44,7 @@ replicas_for(const struct mqtt_tenant *t)
 		return (1);
 	for (struct str rest = str_of(o->cluster_routes); rest.n > 0; urls++)
 		(void)str_cut(&rest, '\n');
-	if (urls > 1) /* some of the servers may have no JetStream */
+	if (urls > 1) /* the URLs are the better guess, since some servers may have no JetStream */
 		servers = urls;
 	return (servers < REPLICAS_MAX ? servers : REPLICAS_MAX);
 }
@@ -105,7 +106,8 @@ on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 void
 mqtt_streams_ensure(struct mqtt_session *s)
 {
-	if (s->tenant->domain_state == MQTT_DOMAIN_KNOWN) /* the streams may have moved */
+	/* the streams may be in another domain by now */
+	if (s->tenant->domain_state == MQTT_DOMAIN_KNOWN)
 		s->tenant->domain_state = MQTT_DOMAIN_ASSUMED;
 	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)
 		mqtt_api(s->tenant, "STREAM.INFO.", streams[i].name, MQTT_NO_BODY,

@@ -16,8 +16,12 @@
 
 #define QUEUE_MAX (MQTT_NAME_MAX + 1 + NAME_HASH_CHARS)
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
-#define DOUBT_WAITS 1200u /* brief ones: about a minute.  Then the consumer is left to orphan_consumers.h */
-#define DELETION (INT64_C(1) << 32) /* in the tally of a consumer, above the number of its members */
+/* Most waits of 50 ms, about a minute in all, for the stored sessions to be loaded.  After that an
+ * unused consumer is left to orphan_consumers.h. */
+#define DOUBT_WAITS 1200u
+/* A consumer's shared counter has its members in the low 32 bits, and running deletions above
+ * them. */
+#define DELETION (INT64_C(1) << 32)
 
 enum standing { GROUP_IN_USE, GROUP_IN_DOUBT, GROUP_EMPTY };
 
@@ -49,14 +53,14 @@ tally(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
 	return (mqtt_tally(t, mqtt_hash_key(str_of(consumer)), delta));
 }
 
-/* Of a call whose context is the consumer's configuration. */
+/* The consumer's name, from the configuration in call->context. */
 static const char *
 consumer_of(const struct mqtt_call *call)
 {
 	return (mqtt_json_text(call->tenant, call->context->json, "durable_name").p);
 }
 
-/* ---- joining ---- */
+/* ---- joining a shared subscription ---- */
 
 static void
 on_created_again(const struct mqtt_call *call, const struct mqtt_reply *r)
@@ -77,7 +81,8 @@ on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 		    &(struct mqtt_call){ .done = on_created_again, .session = call->session });
 }
 
-/* The request of another broker may reach JetStream after any that this one makes now. */
+/* Creates the consumer again once a running deletion has ended.  Another worker's delete request
+ * could otherwise reach JetStream after our request to create it. */
 static void
 outlast_deletion(const struct mqtt_part *p)
 {
@@ -135,7 +140,7 @@ mqtt_share_announce(const struct mqtt_part *p, const struct mqtt_call *call)
 		    str_of(member_subject(s->tenant, p->consumer.name, s->hash, subject)) }, call);
 }
 
-/* ---- leaving, from the last step to the first; the context is the consumer's configuration ---- */
+/* ---- leaving, from the last step to the first; call->context is the consumer's config ---- */
 
 static void
 find_member(const struct mqtt_call *call,
@@ -148,7 +153,7 @@ find_member(const struct mqtt_call *call,
 	    &(struct mqtt_call){ .done = done, .session = call->session, .context = call->context });
 }
 
-/* A member may have joined on another server just before the deletion. */
+/* Creates the consumer again if a member has joined on another server just before the deletion. */
 static void
 on_second_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -165,7 +170,8 @@ on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 static void on_doubts_waited(const struct mqtt_call *, const struct mqtt_reply *);
 
-/* No session waits for this, since its own review may be among the doubts. */
+/* Looks at the group again shortly, since stored sessions that may be members are not loaded yet.
+ * The call blocks no session, since that one's own loading may be what it waits for. */
 static void
 outlast_doubts(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t waits)
 {
@@ -175,8 +181,9 @@ outlast_doubts(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t wait
 }
 
 /*
- * Adds to the group's tally, and tells what the sum proves.  A session is counted before its doubt
- * ends, and doubted before it is forgotten, so the doubts are read on both sides of the tally.
+ * Adds delta to the group's counter, and tells whether the group has members.  Zero proves nothing
+ * while sessions may be missing from memory (doubt.h).  Other workers may load or drop a session
+ * meanwhile, so that is checked both before and after the counter.
  */
 static enum standing
 count_members(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
@@ -188,7 +195,8 @@ count_members(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
 	return (had_doubts || mqtt_has_doubts(t) ? GROUP_IN_DOUBT : GROUP_EMPTY);
 }
 
-/* A member that joined before the server had peers has no message of its own. */
+/* Deletes the consumer if the stream lists no member.  The count in memory is checked too, since a
+ * member that joined before the server had links is not listed. */
 static void
 on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -228,7 +236,8 @@ on_deletion_over(const struct mqtt_call *call, const struct mqtt_reply *r)
 	(void)mqtt_tally(call->tenant, call->tag, -DELETION);
 }
 
-/* Without peers.  One step adds to the members and counts the deletion in, so that a later member sees it. */
+/* For a server without links.  One addition applies delta to the members and marks the deletion, so
+ * that a member who joins later sees the mark. */
 static enum standing
 delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consumer, int64_t delta)
 {
@@ -243,7 +252,8 @@ delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consu
 	return (standing);
 }
 
-/* Counting a member in first gives delete_if_empty() a tally that needs no memory. */
+/* Adds a temporary member before delete_if_empty(), so that the counter exists and that function
+ * cannot run out of memory for it. */
 static void
 on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -262,7 +272,8 @@ on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 		outlast_doubts(t, call->context, call->tag + 1);
 }
 
-/* Without peers.  True: the consumer is being deleted. */
+/* Removes a member permanently, on a server without links.  True: it was the last, and the consumer
+ * is being deleted. */
 static bool
 leave_for_good(const struct mqtt_part *p)
 {
@@ -298,7 +309,7 @@ mqtt_share_leave(struct mqtt_part *p, bool erase)
 	return (true);
 }
 
-/* ---- one domain for each message ---- */
+/* ---- choosing the one JetStream domain that delivers a message to a group ---- */
 
 struct str
 mqtt_share_presence(struct mqtt_tenant *t, struct str subject)
@@ -363,7 +374,7 @@ mqtt_share_choice(const struct mqtt_part *p, struct str headers)
 	return (MQTT_NOT_CHOSEN);
 }
 
-/* ---- one member for each message ---- */
+/* ---- keeping JetStream from redelivering a message to another member ---- */
 
 static int64_t
 renewal_ns(const struct mqtt_part *p)
@@ -371,7 +382,7 @@ renewal_ns(const struct mqtt_part *p)
 	return (p->consumer.ack_wait_ns / 3);
 }
 
-/* The backlog shares the timer, and needs it once a second. */
+/* At most a second, since the same timer saves the progress of retained messages. */
 void
 mqtt_share_await_renewal(const struct mqtt_part *p)
 {

@@ -1,21 +1,22 @@
 /*
- * share - the members of a shared subscription, whose consumer lasts as long as there is one.
+ * share - tracks the members of an MQTT shared subscription, whose JetStream consumer lasts as long
+ * as there is a member.
  *
- * Each broker lists its own sessions, and those of a server share a count (env->tally).  With peers, each member also has an empty
- * message on "$MQTT.sess.[<domain>.]<consumer>.<session hash>".  The consumer is not deleted while the count is in
- * doubt (doubt.h).
+ * Each worker lists its own members, and the workers share a count (env->tally).  On a server with
+ * links, each member also stores an empty message on "$MQTT.sess.[<domain>.]<consumer>.<session
+ * hash>".  The consumer is not deleted while members may be missing from memory (doubt.h).
  *
  * Every domain with MQTT streams stores a message, and has its own consumer for the group.  So the
  * publisher's server chooses one domain for each group, and names it in the header Nmqtt-Share.  It
- * knows them from queue subscriptions that never get a message: "$MQTT.share.<subject>", in the
- * queue "<consumer>@<hash of the domain>".
+ * knows the domains from queue subscriptions that never get a message: "$MQTT.share.<subject>", in
+ * the queue "<consumer>@<hash of the domain>".
  */
 #ifndef FRONT_MQTT_CORE_SHARE_H
 #define FRONT_MQTT_CORE_SHARE_H
 
 #include "natsd-front/mqtt/core/state.h"
 
-#define MQTT_SHARE_NAME "$MQTT_SHARE" /* begins that of a shared consumer */
+#define MQTT_SHARE_NAME "$MQTT_SHARE" /* prefix of the name of a shared consumer */
 #define MQTT_SHARE_PRESENCE STR("$MQTT.share.")
 #define MQTT_SHARE_CHOICE STR("Nmqtt-Share")
 
@@ -25,34 +26,45 @@ LIST_HEAD(mqtt_members, mqtt_part);
 
 enum mqtt_choice { MQTT_NOT_CHOSEN, MQTT_CHOSEN_HERE, MQTT_CHOSEN_ELSEWHERE };
 
-/* mqtt_share_join - lists the part, whose consumer is named.  0; -1: no memory. */
+/* mqtt_share_join - adds the subscription to its group; its consumer.name must be set.  Returns 0,
+ * or -1 without memory. */
 int mqtt_share_join(struct mqtt_part *);
 
-/* mqtt_share_members - those of the part's group at this broker, with or without a device. */
+/* mqtt_share_members - the members of the subscription's group on this worker, connected or not. */
 const struct mqtt_members *mqtt_share_members(const struct mqtt_part *);
 
-/* mqtt_share_announce - tells the peers, if there are any; the reply goes to the call. */
+/* mqtt_share_announce - stores the membership in JetStream for other servers to see; the reply goes
+ * to the call.  Does nothing on a server without links. */
 void mqtt_share_announce(const struct mqtt_part *, const struct mqtt_call *);
 
-/* mqtt_share_leave - erase: for good, not just from memory; the last one deletes the consumer.
- * False: it has done so. */
+/*
+ * mqtt_share_leave - removes the subscription from its group in memory.  With `erase` it leaves
+ * permanently, and the last member deletes the consumer.  False: this call has requested that
+ * deletion.
+ */
 bool mqtt_share_leave(struct mqtt_part *, bool erase);
 
-/* mqtt_share_appear - opens p->presence, if there are peers.  0; -1: no memory. */
+/* mqtt_share_appear - on a server with links, opens the subscription `presence`, which shows other
+ * servers that this domain has a member.  Returns 0, or -1 without memory. */
 int mqtt_share_appear(struct mqtt_part *);
 
-/* For env->choose_shares, which adds a header line for each group that matches.
- * mqtt_share_presence - in the broker's scratch for packets.  STR_NONE: no memory.
- * mqtt_share_group - the consumer in the name of such a queue. */
+/*
+ * For env->choose_shares, which adds a header line for each group that matches.
+ * mqtt_share_presence - builds "$MQTT.share.<subject>" in broker->packet.  STR_NONE: no memory.
+ * mqtt_share_group - the consumer in a queue name "<consumer>@<hash of the domain>".
+ */
 struct str mqtt_share_presence(struct mqtt_tenant *, struct str subject);
 struct str mqtt_share_group(struct str queue);
 
-/* mqtt_share_choice - in which domain these headers give the message to the part's group. */
+/* mqtt_share_choice - whether the Nmqtt-Share headers choose this domain, another or none to
+ * deliver the message to the subscription's group. */
 enum mqtt_choice mqtt_share_choice(const struct mqtt_part *, struct str headers);
 
-/* mqtt_share_await_renewal - the part has a new flight; sets the session's timer.
- * mqtt_share_renew - from that timer: keeps JetStream from giving the messages of a connected member
- *	to another when ack_wait is over. */
+/*
+ * mqtt_share_await_renewal - call it for each new delivery to a member; sets the session's timer.
+ * mqtt_share_renew - called from that timer.  Reports the member's open deliveries as in progress,
+ * so that JetStream does not give them to another member after ack_wait.
+ */
 void mqtt_share_await_renewal(const struct mqtt_part *);
 void mqtt_share_renew(struct mqtt_session *);
 

@@ -17,14 +17,17 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define FILTERS_MAX 4096 /* of one SUBSCRIBE, whose requests all other devices wait behind */
+/* most filters in one SUBSCRIBE, since other clients wait behind its JetStream requests */
+#define FILTERS_MAX 4096
 
 struct mqtt_change {
 	enum mqtt_type type;
 	uint16_t id;
-	uint8_t *codes; /* behind the items */
+	uint8_t *codes; /* a result code for each item; allocated after items[] */
 	size_t count;
-	struct mono subscribed; /* 0: to nothing */
+	/* when the subscriptions were made; 0: no need to wait for other workers' retained
+	 * messages */
+	struct mono subscribed;
 	struct item {
 		char *key; /* NULL: the filter is invalid */
 		bool wants_retained;
@@ -68,9 +71,10 @@ mqtt_change_finish(struct mqtt_session *s)
 
 /* ---- retained messages ---- */
 
-#define PARTS_MAX 2u /* of a filter; a call's tag is item * PARTS_MAX + part */
+#define PARTS_MAX 2u /* most subjects per filter; call->tag is item * PARTS_MAX + part */
 
-/* After an error the end stays unknown, and fetching looks it up again. */
+/* Notes the sequence of the last retained message that matches.  After an error it stays unknown,
+ * and fetch.c looks it up again. */
 static void
 on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -109,7 +113,7 @@ mqtt_change_measure(struct mqtt_session *s)
 	}
 }
 
-/* NULL: no memory, and the device is being closed. */
+/* NULL: no memory, and the client is being disconnected. */
 static struct mqtt_change *
 change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t count)
 {
@@ -183,8 +187,11 @@ on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 	(void)unsubscribe(s, call->tag);
 }
 
-/* nats-server's rule for 3.1.1: a session's consumers together need no more packet identifiers than
- * there are.  Here deliveries wait for an identifier, so 5.0 does without it. */
+/*
+ * nats-server's rule for MQTT 3.1.1: max_ack_pending of all consumers of a session must fit into
+ * the 65535 packet identifiers.  natsd lets deliveries wait for a free one, so it spares 5.0 this
+ * limit.
+ */
 static enum mqtt_code
 check_quota(const struct mqtt_session *s)
 {
@@ -208,7 +215,8 @@ subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identif
 
 	if (f == NULL && (f = mqtt_filter_new(s, str_of(s->change->items[item].key))) == NULL)
 		return (MQTT_FAILED);
-	/* A group passes unacknowledged messages to other members, which QoS 2 forbids. */
+	/* A shared subscription gets at most QoS 1: it passes unacknowledged messages to other
+	 * members, which QoS 2 forbids. */
 	if (MQTT_MAX_QOS(options) == 2 && (f->shared || mqtt_options(s->tenant)->mqtt_downgrade_qos2))
 		options--;
 	code = mqtt_filter_set(f, options, identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
@@ -222,7 +230,8 @@ subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identif
 	return (MQTT_MAX_QOS(options));
 }
 
-/* NULL: the filter is invalid, or there is no memory. */
+/* The filter's key, "<subject>[ $share/<group>]", which the caller frees.  NULL: the filter is
+ * invalid, or there is no memory. */
 static char *
 key_of(struct str filter, bool v5, bool may_share)
 {
@@ -259,7 +268,8 @@ key_in(const struct mqtt_session *s, struct str filter)
 	return (key_of(filter, false, true));
 }
 
-/* Only a SUBSCRIBE of one filter is an update, which is the case that would be quadratic. */
+/* Saves the session, and creates the consumers.  A SUBSCRIBE with one filter may save only the
+ * change, since many of those would take quadratic time if each rewrote the record. */
 static void
 save_and_create(struct mqtt_session *s, bool was_saved)
 {

@@ -1,4 +1,5 @@
-/* The tag of each call of a sweep is the next sequence, and its seq the number of its sweep. */
+/* In a scan of the stored sessions, call->tag is the next stream sequence to read, and call->seq is
+ * the number of the scan (tenant->sweeps). */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/sweep.h"
@@ -35,7 +36,8 @@ review(struct mqtt_tenant *t, struct str id)
 	}
 }
 
-/* After any failure since it began, the next CONNECT or search for streams starts over. */
+/* If anything has failed during the scan, t->swept is false, so the next CONNECT or search for
+ * streams starts another. */
 static void
 end_sweep(struct mqtt_tenant *t, bool has_read_all)
 {
@@ -84,9 +86,10 @@ mqtt_sweep(struct mqtt_tenant *t)
 	sweep_from(t, 1);
 }
 
-/* ---- absent members; the tag is the key of the session ---- */
+/* ---- disconnected members of shared subscriptions; call->tag is the session's key ---- */
 
-/* A review that fails would forget the member, so only a changed record leads to one. */
+/* Loads the session again only if its record has changed, since a failed load would drop it from
+ * its shared subscriptions. */
 static void
 on_compared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {

@@ -13,8 +13,9 @@
 #include "natsd-front/mqtt/core/publish.h"
 
 struct mqtt_will MEMBERS(
-	KEPT(struct mqtt_publish publish, mqtt_will) /* in text */
-	KEPT(char *subject, mqtt_will.subject) /* mapped; NULL: not permitted */
+	KEPT(struct mqtt_publish publish, mqtt_will) /* its strings point into text[] */
+	/* the NATS subject after mappings; NULL: the user may not publish there */
+	KEPT(char *subject, mqtt_will.subject)
 	KEPT(char *user, mqtt_will.user)
 	KEPT(char text[], mqtt_will.payload)
 );
@@ -26,7 +27,7 @@ append(struct wr *text, struct str s)
 	return ((struct str){ (const char *)text->at - s.n, s.n });
 }
 
-/* NULL: it is empty, or there is no memory. */
+/* NULL: the string is empty, or there is no memory. */
 static char *
 copy_of(struct str s)
 {
@@ -86,7 +87,7 @@ mqtt_will_review(struct mqtt_device *d)
 	will->user = copy_of(d->broker->env->user_name(d));
 }
 
-/* As in nats-server, a 3.1.1 device that is replaced leaves no Will. */
+/* As in nats-server, the Will of a 3.1.1 client is dropped if another connection takes over. */
 void
 mqtt_will_hand_over(struct mqtt_device *d)
 {
@@ -109,7 +110,7 @@ mqtt_will_end(struct mqtt_session *s, bool publishes)
 	s->will = NULL;
 }
 
-/* ---- in the record ---- */
+/* ---- the Will in the stored session ---- */
 
 static struct str
 to_base64(const struct mqtt_tenant *t, struct str bytes)
@@ -195,7 +196,7 @@ mqtt_will_load(struct mqtt_session *s, struct json_value record)
 	return (0);
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 bool
 mqtt_will_pack(const struct mqtt_session *s, struct image_mqtt_will *r)
@@ -211,7 +212,8 @@ mqtt_will_pack(const struct mqtt_session *s, struct image_mqtt_will *r)
 	return (true);
 }
 
-/* A Will that was loaded from a record has no topic, and its session no device. */
+/* The topic is checked only if a client is connected (left_ms is 0): a Will that was loaded from a
+ * stored session has none. */
 int
 mqtt_will_unpack(struct mqtt_session *s, const struct image_mqtt_will *r, struct err *e)
 {
