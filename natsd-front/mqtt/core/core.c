@@ -19,7 +19,7 @@
 #include "natsd-front/mqtt/core/sweep.h"
 #include "natsd-front/mqtt/core/will.h"
 
-/* ---- tenants ---- */
+/* ---- tenants: the MQTT state of one account ---- */
 
 static void
 tenant_free(struct mqtt_tenant *t)
@@ -33,7 +33,11 @@ tenant_free(struct mqtt_tenant *t)
 	free(t);
 }
 
-/* Each save would otherwise wake every broker of a server.  0; -1: no memory. */
+/*
+ * Subscribes to JetStream's replies to all saves of sessions, to notice a takeover by another
+ * server.  A server without links does not, since each save would wake all its workers.  Returns 0,
+ * or -1 without memory.
+ */
 static int
 hear_peers(struct mqtt_tenant *t)
 {
@@ -58,7 +62,11 @@ mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name
 		tenant_free(t);
 		return (NULL);
 	}
-	/* The first broker finds streams by itself, but only those whose subscriptions it can see. */
+	/*
+	 * The stored sessions are scanned by worker 0, and by the first worker that uses the
+	 * account (has_doubt), since worker 0 only discovers streams whose subscriptions it can
+	 * see.
+	 */
 	t->reads_records = t->has_doubt || b->index == 0;
 	t->swept = !t->reads_records;
 	SLIST_INSERT_HEAD(&b->tenants, t, link);
@@ -106,7 +114,7 @@ mqtt_broker_init(struct mqtt_broker *b)
 	b->outbox = b->inbox = b->unplaced = b->lines = b->headers = MQTT_BUF;
 	b->packet = b->properties = b->stamped = MQTT_BUF;
 	b->retry_at = b->now;
-	b->last_call = (uint64_t)b->wall_ns; /* above those of an earlier process */
+	b->last_call = (uint64_t)b->wall_ns; /* start above the call ids of any earlier process */
 	TAILQ_INIT(&b->calls_by_age);
 	(void)name_hash(str_of(b->options->server_name), b->node);
 	(void)snprintf(place, sizeof(place), "%s %u", b->node, b->index);
@@ -133,7 +141,8 @@ mqtt_broker_free(struct mqtt_broker *b)
 	wheel_free(b->timers);
 }
 
-/* A reply may be what a delivery, the session or a sweep has waited for. */
+/* After each finished request, resumes what may have waited for it: deliveries, the session, or the
+ * scan of stored sessions. */
 static void
 on_finished(const struct mqtt_call *call)
 {
@@ -147,7 +156,7 @@ on_finished(const struct mqtt_call *call)
 		mqtt_sweep(call->tenant);
 }
 
-/* A reload has added the first link. */
+/* Subscribes to other servers' session saves, once a reload has added the first link. */
 static void
 meet_peers(struct mqtt_broker *b)
 {
@@ -195,7 +204,7 @@ mqtt_broker_import(struct mqtt_broker *b, struct account *account, struct str su
 	return (mqtt_publish_imported(b, account, subject, reply, m));
 }
 
-/* ---- devices ---- */
+/* ---- devices: connected MQTT clients ---- */
 
 int
 mqtt_device_connect(struct mqtt_device *d, const struct mqtt_packet *p)
@@ -291,7 +300,8 @@ void
 mqtt_device_end(struct mqtt_device *d)
 {
 	mqtt_session_leave(d);
-	if (id_table_get(&d->broker->devices, d->number) == d) /* an image may repeat a number */
+	/* a faulty hand-over may have given two clients the same number */
+	if (id_table_get(&d->broker->devices, d->number) == d)
 		id_table_remove(&d->broker->devices, d->number);
 	mqtt_publisher_end(d);
 	mqtt_will_free(d->will);

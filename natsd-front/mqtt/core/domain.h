@@ -6,17 +6,26 @@
 
 #include "natsd-front/mqtt/core/env.h"
 
-/* mqtt_api_domain - where requests go; empty: to the nearest JetStream.
- * mqtt_sessions_domain - the domain that holds the sessions, if it has a name. */
+/*
+ * mqtt_api_domain - the JetStream domain that API requests are sent to; empty: the nearest
+ * JetStream.
+ * mqtt_sessions_domain - the domain that holds the sessions; empty if it has no name.
+ */
 struct str mqtt_api_domain(const struct mqtt_tenant *);
 struct str mqtt_sessions_domain(const struct mqtt_tenant *);
 
-/* mqtt_acks_domain - the name with which that JetStream signs its acknowledgements.  It differs if a
- * mapping provides the configured name, which shows once mqtt_ask_domain() is answered. */
+/*
+ * mqtt_acks_domain - the domain that the MQTT streams name in their acknowledgements.  It is
+ * mqtt_sessions_domain() until the reply to mqtt_ask_domain() shows that a mapping leads elsewhere.
+ */
 struct str mqtt_acks_domain(const struct mqtt_tenant *);
 
-/* mqtt_domain_is_certain - no mapping leads the requests to another domain than that.
- * mqtt_streams_are_local - they stay in this server's own.  Both call env->map. */
+/*
+ * mqtt_domain_is_certain - API requests are known to reach mqtt_sessions_domain(), and not to be
+ * mapped to another domain.
+ * mqtt_streams_are_local - they are known to reach this server's own domain.
+ * Both may call env->map, which invalidates its previous result.
+ */
 bool mqtt_domain_is_certain(struct mqtt_tenant *);
 bool mqtt_streams_are_local(struct mqtt_tenant *);
 

@@ -4,9 +4,12 @@
 
 #include "natsd-front/mqtt/core/env.h"
 
-#define DOUBT (INT64_C(1) << 32) /* in MQTT_TALLY_TENANTS, above their number */
+/* The shared counter MQTT_TALLY_TENANTS has the number of tenants in its low 32 bits, and that of
+ * doubts (doubt.h) above them. */
+#define DOUBT (INT64_C(1) << 32)
 
-/* One step counts the tenant and its doubt, so a second tenant never finds the first without. */
+/* One addition counts both the tenant and its doubt (doubt.h), so that another worker never sees
+ * the account's first tenant without it.  Later tenants take their doubt back. */
 int
 mqtt_doubts_init(struct mqtt_tenant *t)
 {

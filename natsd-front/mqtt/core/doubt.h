@@ -1,23 +1,27 @@
 /*
- * doubt - whether the members of shared subscriptions that a server has in memory are all of them.
+ * doubt - tracks whether the server has all members of shared subscriptions in memory.
  *
- * A doubt is any reason why a stored session may be missing there: the first sweep has not ended,
- * a session that a sweep has found is not loaded yet, or a session has failed and was forgotten.
- * The brokers of a server count their doubts together, for each account.
+ * A doubt is one reason why a stored session may be missing from memory: the first scan of stored
+ * sessions (sweep.h) has not ended, a session that it found is not loaded yet, or a session was
+ * dropped after a failure.  All workers share one count of doubts for each account.
  */
 #ifndef FRONT_MQTT_CORE_DOUBT_H
 #define FRONT_MQTT_CORE_DOUBT_H
 
 #include "natsd-front/mqtt/core/state.h"
 
-/* mqtt_doubts_init - of a new tenant.  The first of its account gets t->has_doubt.
- * 0; -1: no memory.  The other functions need none. */
+/*
+ * mqtt_doubts_init - registers a new tenant.  The account's first one gets t->has_doubt, since the
+ * stored sessions have not been read yet.  Returns 0, or -1 without memory; the functions below
+ * cannot fail.
+ */
 int mqtt_doubts_init(struct mqtt_tenant *);
 
 bool mqtt_has_doubts(const struct mqtt_tenant *);
 void mqtt_doubts_add(const struct mqtt_tenant *, int64_t delta);
 
-/* mqtt_doubt_until_swept - has the tenant read all records again. */
+/* mqtt_doubt_until_swept - notes that sessions may be missing from memory until this tenant has
+ * scanned all stored sessions again. */
 void mqtt_doubt_until_swept(struct mqtt_tenant *);
 
 #endif

@@ -1,7 +1,8 @@
 /*
- * env - all that the core does to the world, and all that it asks of it.
+ * env - the callbacks through which the MQTT core, which does no I/O, uses the rest of the front.
  *
- * Only `deliver` and `publish` may call back into the core, with the messages of subscriptions.
+ * Only `deliver` and `publish` may call back into the core, to pass it messages for its
+ * subscriptions.
  */
 #ifndef FRONT_MQTT_CORE_ENV_H
 #define FRONT_MQTT_CORE_ENV_H
@@ -12,9 +13,9 @@
 #define MQTT_UNIQUE_CHARS 22
 
 struct mqtt_link {
-	size_t unsent;	     /* bytes */
+	size_t unsent;	     /* bytes of output that wait for the socket */
 	int32_t max_payload; /* -1: no limit */
-	bool closing;	     /* mqtt_device_end() follows */
+	bool closing;	     /* the connection is closing; mqtt_device_end() will be called */
 	bool congested;
 };
 
@@ -31,39 +32,45 @@ enum mqtt_right {
 	MQTT_MAY_PUBLISH,
 	MQTT_MAY_SUBSCRIBE,
 	MQTT_MAY_RECEIVE,
-	MQTT_MAY_RESPOND, /* to a request that it got; `admits` uses such a right up */
+	MQTT_MAY_RESPOND, /* may reply to a request that it received; env->admits uses that up */
 };
 
 enum mqtt_standing {
-	MQTT_USER_KNOWN,    /* or this server cannot tell */
-	MQTT_USER_OUTDATED, /* all JWTs of that age are revoked; it may return with a new one */
-	MQTT_USER_GONE,	    /* removed, or revoked by its key */
+	MQTT_USER_KNOWN,    /* the user exists, or this server cannot tell */
+	MQTT_USER_OUTDATED, /* all user JWTs of that age are revoked; the user may get a new one */
+	MQTT_USER_GONE,	    /* the user was removed, or its key is revoked */
 };
 
 enum mqtt_count {
 	MQTT_COUNT_IN,
-	MQTT_COUNT_OUT, /* of a stored message */
+	MQTT_COUNT_OUT, /* a message from a stream was sent to the client */
 	MQTT_COUNT_DENIED,
 	MQTT_COUNT_UNFIT,
-	MQTT_COUNT_LOST, /* for lack of memory; without a device */
+	MQTT_COUNT_LOST, /* a message was dropped for lack of memory; the device is NULL */
 };
 
-/* Keys of env->tally.  Any other is the mqtt_hash_key() of a shared consumer. */
+/* Keys of the counters that the workers share (env->tally).  Any other key is the mqtt_hash_key()
+ * of a shared subscription's consumer. */
 enum mqtt_tally {
-	MQTT_TALLY_TENANTS = 1, /* doubt.c */
+	MQTT_TALLY_TENANTS = 1, /* workers that use the account, and their doubts (doubt.h) */
 	MQTT_TALLY_LEGACY, /* not 0: there may be sessions in nats-server's old format */
 };
 
-struct mqtt_version { /* of a retained message */
-	uint64_t topic;	 /* stands for its account and subject; not 0 */
-	uint64_t number; /* above those of earlier ones on this server, and above its broker's last_call */
+struct mqtt_version { /* orders the retained messages of a topic */
+	uint64_t topic;	 /* a hash of the account and subject; never 0 */
+	/* rises with each retained message on this server, and exceeds the broker's last_call */
+	uint64_t number;
 };
 
 enum mqtt_outcome { MQTT_MUST_WAIT, MQTT_REACHED_NOBODY, MQTT_SENT };
 enum mqtt_eviction { MQTT_EVICTED, MQTT_NO_SESSION, MQTT_EVICTION_FAILED };
 
 struct mqtt_env {
-	/* A connection.  accept - sends CONNACK and reads on.  starve - closes it for lack of memory. */
+	/*
+	 * The client's connection.
+	 * accept - sends CONNACK, and resumes reading.
+	 * starve - closes the connection for lack of memory.
+	 */
 	struct mqtt_link (*link)(const struct mqtt_device *);
 	void (*write)(struct mqtt_device *, const void *, size_t);
 	void (*accept)(struct mqtt_device *, bool session_present);
@@ -71,10 +78,13 @@ struct mqtt_env {
 	void (*close)(struct mqtt_device *, enum mqtt_end);
 	void (*starve)(struct mqtt_device *, const char *what);
 
-	/* Users.  admits - a message of the device; a refusal is logged.
-	 * denies - this is a configured user of the account who may not publish there.
-	 * may_respond - the device gets a stored request with that reply subject.
-	 * standing - foreign: the user logged in at another server. */
+	/*
+	 * Users and permissions.
+	 * admits - whether the client may publish this message; a refusal is logged.
+	 * may_respond - notes the reply subject of a request that the client gets from a stream.
+	 * denies - whether `user` is a configured user who may not publish on the subject.
+	 * standing - whether a user still exists; `foreign`: it logged in at another server.
+	 */
 	struct str (*user_name)(const struct mqtt_device *);
 	bool (*permits)(const struct mqtt_device *, enum mqtt_right, struct str subject);
 	bool (*admits)(struct mqtt_device *, struct str subject, struct str reply);
@@ -82,17 +92,27 @@ struct mqtt_env {
 	bool (*denies)(const struct mqtt_tenant *, struct str user, struct str subject);
 	enum mqtt_standing (*standing)(struct mqtt_tenant *, uint64_t user, int64_t issued, bool foreign);
 
-	/* Subscriptions.  subscribe - sets part->live, whose messages go to mqtt_part_take().
-	 * listen - NULL: no memory.  unsubscribe - ends either kind. */
+	/*
+	 * Subscriptions.
+	 * subscribe - for a client; sets part->live, whose messages go to mqtt_part_take().
+	 * listen - for the server itself; returns the subscription, or NULL without memory.
+	 * unsubscribe - ends either kind.
+	 */
 	enum mqtt_code (*subscribe)(struct mqtt_device *, struct mqtt_part *, struct str queue);
 	void *(*listen)(struct mqtt_tenant *, struct mqtt_inbox *, struct str subject, struct str queue);
 	void (*unsubscribe)(void *sub);
 
-	/* Messages.  map - the device may be NULL; valid until the next call; empty: it is dropped.
-	 * must_wait - true, and the device is paused, if a receiver is away or full.
-	 * deliver - in the device's name.  choose_shares - share.h.  Both: 0; -1: no memory.
-	 * list_queues - appends, each with a blank, the queues of `subject` that `content` may reach.  Likewise.
-	 * publish - in the server's name. */
+	/*
+	 * Messages.  The functions that return int give 0, or -1 without memory.
+	 * map - applies the account's mappings; the device may be NULL.  The result is valid until
+	 * the next call, and empty if the message is to be dropped.
+	 * must_wait - pauses the client and returns true if a receiving role is down or full.
+	 * deliver - publishes in the client's name.
+	 * choose_shares - adds a header for each matching shared subscription (share.h).
+	 * list_queues - appends the queue groups on `subject` that a message on the subject
+	 * `content` may reach, each followed by a space.
+	 * publish - publishes in the server's name.
+	 */
 	struct str (*map)(struct mqtt_tenant *, const struct mqtt_device *, struct str subject);
 	bool (*must_wait)(struct mqtt_device *, struct str subject);
 	int (*deliver)(struct mqtt_device *, const struct mqtt_message *, struct str headers);
@@ -100,15 +120,19 @@ struct mqtt_env {
 	int (*list_queues)(struct mqtt_tenant *, struct str subject, struct str content, struct buf *);
 	enum mqtt_outcome (*publish)(struct mqtt_broker *, struct account *, struct msg *, bool may_wait);
 
-	/* The brokers of this server.
-	 * tally - adds to a number that they share for the account, and returns the sum.  It begins at 0 and does
-	 *	not fall below that.  -1: no memory, which only an addition to 0 can need.
-	 * is_home - this broker has the session of that client ID.
-	 * pass_review - has the one that does call mqtt_tenant_review_session().  0; -1: no memory.
-	 * retaining - a retained message is about to be queued for JetStream, on that subject.
-	 * lock_contests - the table of overwrite.c.  NULL, and no lock: it is empty, and `always` is false.
-	 * follows_retained - requests from now on reach JetStream behind the retained messages that were
-	 *	queued anywhere before *since.  It sets that to the present if it is 0. */
+	/*
+	 * What the brokers of this server, one per worker, share.
+	 * tally - adds to a counter of the account, and returns its value, which begins at 0 and
+	 * never falls below.  -1: no memory, which only happens when adding to 0.
+	 * is_home - whether this broker is responsible for that client ID.
+	 * pass_review - has the responsible broker call mqtt_tenant_review_session().  Returns 0,
+	 * or -1 without memory.
+	 * retaining - numbers a retained message that is about to be queued for JetStream.
+	 * lock_contests - locks and returns the table of overwrite.c.  If that is empty and
+	 * `always` is false, returns NULL without locking.
+	 * follows_retained - true once new requests will reach JetStream after all retained
+	 * messages that any broker queued before *since.  Sets *since to now if it is 0.
+	 */
 	int64_t (*tally)(const struct mqtt_tenant *, uint64_t key, int64_t delta);
 	bool (*is_home)(const struct mqtt_broker *, struct str id);
 	int (*pass_review)(struct mqtt_tenant *, const char *id);
@@ -117,8 +141,12 @@ struct mqtt_env {
 	void (*unlock_contests)(struct mqtt_broker *);
 	bool (*follows_retained)(struct mqtt_broker *, struct mono *since);
 
-	/* The server.  servers - in its cluster; 0: it has none.
-	 * log - the device may be NULL.  seldom: the line could come with every message. */
+	/*
+	 * The server.
+	 * servers - the number of servers in its cluster; 0: it is not clustered.
+	 * log - the device may be NULL.  `seldom` limits the rate of a line that could come with
+	 * every message.
+	 */
 	unsigned (*servers)(const struct mqtt_broker *);
 	void (*random)(struct mqtt_broker *, void *, size_t);
 	void (*count)(struct mqtt_broker *, struct mqtt_device *, enum mqtt_count, struct str subject,
@@ -128,18 +156,19 @@ struct mqtt_env {
 	void (*evicted)(struct mqtt_broker *, void *token, enum mqtt_eviction);
 };
 
-/* Both do nothing the second time.  0; -1: no memory. */
+/* These start and end a subscription of the server itself; a repeated call does nothing.
+ * mqtt_inbox_open returns 0, or -1 without memory. */
 int mqtt_inbox_open(struct mqtt_tenant *, struct mqtt_inbox *, struct str subject, struct str queue);
 void mqtt_inbox_close(struct mqtt_tenant *, struct mqtt_inbox *);
 
-/* mqtt_unique - a random name in out, terminated. */
+/* mqtt_unique - writes a random NUL-terminated name to `out`. */
 const char *mqtt_unique(struct mqtt_broker *, char out[MQTT_UNIQUE_CHARS + 1]);
 uint32_t mqtt_random(struct mqtt_broker *);
 
 /* mqtt_hash_key - a name_hash() as the key of an id_table. */
 uint64_t mqtt_hash_key(struct str name);
 
-/* mqtt_log - about the device or, if that is NULL, the tenant. */
+/* mqtt_log - logs a line about the client or, if the device is NULL, about the account. */
 void mqtt_log(const struct mqtt_tenant *, const struct mqtt_device *, enum log_level, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 

@@ -1,5 +1,10 @@
 /*
- * state - what the core keeps in memory.  Callers may read it, and write only where it says so.
+ * state - what the MQTT core keeps in memory.  Callers may read it, and write only where it says
+ * so.
+ *
+ * Each worker has a broker, with a tenant for each account.  A device is a connected client.  A
+ * topic filter has a part for each NATS subject that it needs, and a flight is an unfinished
+ * delivery.  Below, --< means "has many".
  *
  *	broker --< tenant --< session --< filter --< part --< flight
  *	                         |
@@ -23,188 +28,218 @@
 #include "natsd-front/mqtt/codec/packet.h"
 #include "natsd-front/mqtt/codec/topic.h"
 
-#define MQTT_FROM_STREAM (-2) /* see mqtt_part_take() */
+#define MQTT_FROM_STREAM (-2) /* result of mqtt_part_take(): a consumer will deliver it */
 #define MQTT_BUF BUF_INIT(SIZE_MAX / 2)
 #define MQTT_NAME_MAX 48
 #define MQTT_WINDOW 1024u /* packets of a publisher that may wait for their acknowledgement */
 #define MQTT_ALIASES 64u
-#define MQTT_NEVER UINT32_MAX /* as a session expiry */
-#define MQTT_BAN_NS NS_PER_S  /* a CONNECT this soon after a takeover is held as long, then refused */
+#define MQTT_NEVER UINT32_MAX /* a session expiry interval that never ends */
+/* a CONNECT this soon after a takeover of its session is delayed by this time, and then refused */
+#define MQTT_BAN_NS NS_PER_S
 
 struct account;
 struct mqtt_context;
 
-struct mqtt_broker { /* one thread of a server */
+struct mqtt_broker { /* the MQTT state of one worker */
 	const struct mqtt_env *env;
 	void *ctx;
-	unsigned index, siblings; /* its place among the brokers of its server, and how many others there are */
+	unsigned index, siblings; /* the worker's number, and how many other workers there are */
 
-	/* The caller brings these up to date before each input. */
+	/* The caller updates these before each call into the core. */
 	struct mono now;
 	int64_t wall_ns;
 	const struct options *options;
 	size_t max_pending;
-	size_t queued_elsewhere; /* mqtt_queued_bytes() of its siblings */
+	size_t queued_elsewhere; /* sum of mqtt_queued_bytes() of the other workers */
 	bool has_peers; /* other servers may hold the streams, or use them too */
 	bool stopping;
-	bool retiring; /* broker_pack.h */
+	bool retiring; /* a hand-over has begun: no new work is started (broker_pack.h) */
 
 	SLIST_HEAD(, mqtt_tenant) tenants;
-	struct id_table devices; /* those that have joined, by number */
-	struct wheel *timers;	 /* of sessions */
-	char node[NAME_HASH_CHARS + 1]; /* names the server */
-	char name[NAME_HASH_CHARS + 1]; /* names this broker; the first is named like its server */
-	bool hears_peers;		/* all tenants listen for saves */
+	struct id_table devices; /* clients that have called mqtt_device_join(), by number */
+	struct wheel *timers;	 /* the sessions' timers */
+	char node[NAME_HASH_CHARS + 1]; /* hash of the server's name */
+	/* names this broker in reply subjects; equals `node` on worker 0 */
+	char name[NAME_HASH_CHARS + 1];
+	/* all tenants have subscribed to other servers' session saves */
+	bool hears_peers;
 
-	/* request.c */
+	/* Requests to JetStream and their replies (request.c). */
 	struct buf outbox, inbox;
-	struct buf unplaced; /* acknowledgements, as in the inbox, that wait for a tenant's domain */
+	/* replies, in the format of `inbox`, that wait until JetStream has named its domain */
+	struct buf unplaced;
 	bool has_new_domain;
-	struct arena scratch; /* document.h, like the next two */
+	struct arena scratch; /* with the next two: temporary memory for JSON (document.h) */
 	struct buf object;
 	struct json_out writer;
 	struct id_table calls;
 	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
-	uint64_t last_waiting; /* last_call when overwrite.h was last told of the requests that wait */
-	uint64_t last_probe; /* broker_pack.c: last_call after mqtt_broker_probe() */
-	bool blocked;	   /* the first request waits for natsd-js */
-	size_t kept_bytes; /* of the requests that may be sent again */
-	size_t sent_bytes; /* resend.c: of its copies */
+	uint64_t last_waiting; /* calls up to this id were passed to mqtt_overwrite_waits() */
+	/* id of the last call of mqtt_broker_probe(), which tests before a hand-over whether
+	 * JetStream answers */
+	uint64_t last_probe;
+	bool blocked;	   /* the first request in `outbox` waits for natsd-js */
+	size_t kept_bytes; /* total size of the copies in mqtt_call.kept */
+	size_t sent_bytes; /* total size of the copies in mqtt_call.sent */
 	size_t brief_waits;
 	struct mono retry_at;
 
-	/* Scratch: of the message that comes in, and of the packet that goes out. */
+	/* Temporary buffers for the incoming message and the outgoing packet. */
 	struct buf lines, headers, packet, properties, stamped;
 	char subject[MQTT_SUBJECT_MAX], reply[MQTT_SUBJECT_MAX];
 };
 
-/* A subscription in the server's own name.  `take` is an input that runs inside a delivery: it
- * writes to connections and queues requests, but neither subscribes nor unsubscribes. */
+/* A subscription of the server itself.  `take` runs while a message is being delivered: it may
+ * write to connections and queue requests, but must not subscribe or unsubscribe. */
 struct mqtt_inbox {
 	void (*take)(void *ctx, const struct msg *);
 	void *ctx;
-	void *sub; /* the environment's; NULL: closed */
+	void *sub; /* the result of env->listen; NULL: not subscribed */
 };
 
 enum mqtt_domain_state { MQTT_DOMAIN_ASSUMED, MQTT_DOMAIN_ASKED, MQTT_DOMAIN_KNOWN };
 
-struct mqtt_tenant { /* one account */
+struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	SLIST_ENTRY(mqtt_tenant) link;
 	struct mqtt_broker *broker;
-	struct account *account; /* only passed to the environment, like ctx */
+	struct account *account; /* like ctx, opaque to the core and only passed to mqtt_env */
 	void *ctx;
 	const char *name;
 	struct id_table sessions; /* by the hash of the client ID */
-	struct id_table shares;	  /* share.c: members at this broker */
-	SLIST_HEAD(, mqtt_session) inherited; /* inherit.c: not yet continued, the latest first */
+	struct id_table shares;	  /* this worker's members of shared subscriptions, by consumer */
+	/* sessions from the previous front that are not resumed yet, the latest first */
+	SLIST_HEAD(, mqtt_session) inherited;
 	struct mqtt_inbox replies;
-	struct mqtt_inbox saves; /* JetStream's replies to every server that saves a session */
+	struct mqtt_inbox saves; /* receives JetStream's replies to all servers' session saves */
 
 	/* request.c: the domain that JetStream names for the streams; NULL: as configured */
 	char *domain;
 	enum mqtt_domain_state domain_state;
 
-	/* flapper.c */
+	/* Client IDs that keep reconnecting (flapper.c). */
 	struct id_table flappers;
 	TAILQ_HEAD(, mqtt_flapper) flappers_by_age;
 
-	/* resend.c: when $MQTT_msgs got its leader, if that was asked; the earliest time to ask again */
+	/* when $MQTT_msgs got its leader (0: unknown), and the earliest time to ask for that
+	 * again */
 	struct mono leader_since, asks_leader_at;
 
-	size_t held;		/* request.c: stores that wait for a stream leader */
+	size_t held;		/* messages that are kept back until their stream has a leader */
 	size_t fetches;		/* fetch.c: sessions that are fetching retained messages */
-	uint64_t sweeps;	/* sweep.c: how many have begun */
-	struct mono orphans_at; /* orphan_consumers.c: of the next search; 0: now */
+	uint64_t sweeps;	/* scans of the stored sessions that have begun (sweep.c) */
+	struct mono orphans_at; /* when to search for unused consumers again; 0: now */
 	bool has_streams, swept;
-	bool has_doubt;		  /* doubt.h: until one of its sweeps is complete */
-	bool sweep_due;		  /* a CONNECT has found the streams */
-	bool reads_records;	  /* it sweeps for its siblings too */
+	/* sessions may be missing from memory until this tenant completes a scan (doubt.h) */
+	bool has_doubt;
+	/* a CONNECT has found the streams, so the stored sessions can be scanned */
+	bool sweep_due;
+	/* this tenant scans the stored sessions, for the other workers too */
+	bool reads_records;
 	bool keeps_retain_flag;	  /* some subscription asked for Retain As Published */
 };
 
 struct mqtt_device MEMBERS(
 	/* The caller sets these before mqtt_device_join(). */
 	DERIVED(struct mqtt_broker *broker)
-	DERIVED(uint64_t number) /* never used twice; not 0 */
+	DERIVED(uint64_t number) /* identifies the connection; never reused, never 0 */
 	KEPT(const char *id, mqtt_device.client_id) /* the client ID; borrowed */
-	DERIVED(uint64_t user) /* mqtt_hash_key() of its name; 0: anonymous */
-	DERIVED(int64_t issued) /* Unix time of its user's JWT; 0: it has none */
+	DERIVED(uint64_t user) /* mqtt_hash_key() of the user's name; 0: anonymous */
+	DERIVED(int64_t issued) /* Unix time at which the user's JWT was issued; 0: no JWT */
 	KEPT(bool v5, mqtt_device.v5)
 
-	KEPT(struct mqtt_session *session, mqtt_session) /* that it has or waits for; NULL: none */
+	/* the session that the client has or waits for; NULL: none */
+	KEPT(struct mqtt_session *session, mqtt_session)
 	KEPT(struct mqtt_will *will, mqtt_will) /* NULL: none */
 	TRANSIENT(bool clean_start, assigned_id)
 	KEPT(bool accepted, mqtt_device.client_id) /* CONNACK was sent */
-	TRANSIENT(bool left) /* by a DISCONNECT that discards the Will */
-	KEPT(bool peer_closed, mqtt_device.peer_has_closed) /* only its remaining input is still read */
-	TRANSIENT(bool replaced) /* by another connection with its client ID */
-	TRANSIENT(uint8_t refusal) /* enum mqtt_code for its last packet; 0: it follows from how it ended */
+	TRANSIENT(bool left) /* the client has sent a DISCONNECT that discards its Will */
+	/* the client has closed its socket; only its remaining input is still read */
+	KEPT(bool peer_closed, mqtt_device.peer_has_closed)
+	TRANSIENT(bool replaced) /* another connection with its client ID has taken over */
+	/* the enum mqtt_code for the final CONNACK or DISCONNECT; 0: derived from the reason for
+	 * closing */
+	TRANSIENT(uint8_t refusal)
 	KEPT(uint16_t receive_max, mqtt_device.receive_max)
 	KEPT(uint32_t expiry_s, mqtt_session.expiry_s)
 	KEPT(uint32_t packet_max, mqtt_device.packet_max)
 
-	/* publish.c */
-	TRANSIENT(struct mqtt_ack *acks) /* a ring of MQTT_WINDOW; NULL while it is empty */
+	/* The client as a publisher (publish.c). */
+	/* circular buffer of MQTT_WINDOW pending acknowledgements; NULL while it is empty */
+	TRANSIENT(struct mqtt_ack *acks)
 	TRANSIENT(uint32_t first_ack, end_ack)
 	KEPT(struct id_table staged, mqtt_staged) /* identifiers of QoS 2 messages that await their PUBREL */
-	KEPT(char **aliases, mqtt_alias) /* [MQTT_ALIASES], or NULL */
+	/* the topic of each of the MQTT_ALIASES topic aliases; NULL until one is used */
+	KEPT(char **aliases, mqtt_alias)
 
-	/* resend.c: its messages of QoS 1 that were sent to $MQTT_msgs, and those that are settled */
+	/* counts of its QoS 1 messages: sent to $MQTT_msgs, and answered in order (resend.c) */
 	TRANSIENT(uint64_t stores_sent, stores_settled)
 	TRANSIENT(struct mono resent_at)
 
-	/* While retained messages are fetched, newer ones of QoS 0 wait here. */
+	/* While retained messages are fetched, newly published messages of QoS 0 wait here. */
 	KEPT(bool deferring, mqtt_device.is_fetching)
 	KEPT(struct buf deferred, mqtt_device.deferred)
 );
 
 struct mqtt_message {
-	unsigned flags; /* of PUBLISH */
+	unsigned flags; /* the DUP, QoS and RETAIN bits of PUBLISH */
 	struct str subject, reply, payload;
-	struct str headers; /* from a publisher: the lines for its properties; otherwise the block */
-	struct str user;    /* of the publisher */
+	/* from an MQTT publisher: only the header lines for its properties; otherwise a complete
+	 * NATS header block */
+	struct str headers;
+	struct str user;    /* the publisher's user name */
 };
 
-struct mqtt_encoded { /* a PUBLISH */
+struct mqtt_encoded { /* a PUBLISH packet in wire format */
 	uint8_t *data;
 	size_t size;
-	size_t id_at; /* where the packet identifier belongs */
+	size_t id_at; /* offset of the packet identifier in `data` */
 };
 
 struct mqtt_consumer MEMBERS(
-	KEPT(char name[MQTT_NAME_MAX], mqtt_consumer.name) /* "": there is none */
+	/* the JetStream consumer's name; "": there is no consumer */
+	KEPT(char name[MQTT_NAME_MAX], mqtt_consumer.name)
 	KEPT(char deliver_subject[MQTT_NAME_MAX], mqtt_consumer.deliver_subject)
-	KEPT(int64_t ack_wait_ns, mqtt_consumer.ack_wait_ns) /* these two as at its creation */
+	/* this and max_ack_pending are the values with which the consumer was created */
+	KEPT(int64_t ack_wait_ns, mqtt_consumer.ack_wait_ns)
 	KEPT(uint16_t max_ack_pending, mqtt_consumer.max_ack_pending)
 	DERIVED(struct mqtt_inbox inbox)
 );
 
-struct mqtt_backlog MEMBERS( /* backlog.h: the sequences in $MQTT_rmsgs that a part is still owed */
+/* The range of sequences in $MQTT_rmsgs from which a subscription has yet to get retained messages
+ * (backlog.h). */
+struct mqtt_backlog MEMBERS(
 	DERIVED(TAILQ_ENTRY(mqtt_part) link)
-	KEPT(uint64_t next, mqtt_backlog.next) /* 0: none, and the part is not in its session's list */
-	KEPT(uint64_t last, mqtt_backlog.last) /* 0: not known yet */
+	/* the next sequence to fetch; 0: none, and the part is not in session->backlogs */
+	KEPT(uint64_t next, mqtt_backlog.next)
+	KEPT(uint64_t last, mqtt_backlog.last) /* the end of the range; 0: not known yet */
 );
 
-struct mqtt_part MEMBERS( /* topic_filter.h */
+/* The subscription to one NATS subject of a topic filter: "a/#" needs "a.>" and "a". */
+struct mqtt_part MEMBERS(
 	DERIVED(struct mqtt_filter *filter)
 	KEPT(char *key, mqtt_filter.key)
-	DERIVED(struct str subject) /* in key */
-	DERIVED(void *live) /* the environment's subscription; NULL: no device, or not permitted */
+	DERIVED(struct str subject) /* points into `key` */
+	/* the NATS subscription; NULL: no client is connected, or it is not permitted */
+	DERIVED(void *live)
 	KEPT(struct mqtt_consumer consumer, mqtt_consumer)
-	KEPT(struct id_table flights, mqtt_flight) /* by stream sequence */
+	KEPT(struct id_table flights, mqtt_flight) /* unfinished deliveries, by stream sequence */
 	KEPT(struct mqtt_backlog backlog, mqtt_backlog)
 	DERIVED(uint32_t retained_flights)
-	DERIVED(LIST_ENTRY(mqtt_part) member) /* share.h, like the next */
+	/* with `presence`, its membership in a shared subscription (share.h) */
+	DERIVED(LIST_ENTRY(mqtt_part) member)
 	DERIVED(struct mqtt_inbox presence)
-	DERIVED(struct mqtt_inbox relay) /* relay.h */
-	TRANSIENT(bool announced) /* to peers, since it last began to listen */
+	/* receives messages that another member of the shared subscription may not get (relay.h) */
+	DERIVED(struct mqtt_inbox relay)
+	/* other servers were told of this member since it last subscribed */
+	TRANSIENT(bool announced)
 );
 
 struct mqtt_filter MEMBERS(
 	DERIVED(struct mqtt_session *session)
 	DERIVED(bool shared)
-	KEPT(bool was_started, mqtt_filter.is_started) /* by the broker that handed it over */
+	/* the previous front had an active subscription for this filter */
+	KEPT(bool was_started, mqtt_filter.is_started)
 	KEPT(uint32_t identifier, mqtt_filter.identifier)
 	KEPT(uint8_t options, mqtt_filter.options)
 	DERIVED(uint8_t nparts)
@@ -213,36 +248,50 @@ struct mqtt_filter MEMBERS(
 
 TAILQ_HEAD(mqtt_flights, mqtt_flight);
 
-struct mqtt_flight MEMBERS( /* flight.h */
+struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
 	DERIVED(TAILQ_ENTRY(mqtt_flight) link, ledger_link)
-	KEPT(struct mqtt_flights *queue, mqtt_flight.queue) /* of the session: held, waiting, sent or dormant */
-	KEPT(struct mqtt_part *part, mqtt_flight.filter) /* NULL: no consumer repeats the message */
-	/* NULL: it is no retained message, or no longer owed */
+	/* the session's list that it is in: held, waiting, sent or dormant */
+	KEPT(struct mqtt_flights *queue, mqtt_flight.queue)
+	/* the subscription whose consumer would redeliver the message; NULL: none */
+	KEPT(struct mqtt_part *part, mqtt_flight.filter)
+	/* the subscription that gets it as a retained message; NULL: none, or no longer */
 	KEPT(struct mqtt_part *retained_for, mqtt_flight.is_retained)
 	KEPT(uint64_t seq, mqtt_flight.seq)
-	/* of the message; NULL: it needs no acknowledgement any more */
+	/* the subject that acknowledges the message to JetStream; NULL: no longer needed */
 	KEPT(char *ack_subject, mqtt_flight.ack_subject)
-	KEPT(char *release_subject, mqtt_flight.release_subject) /* of the stored PUBREL; NULL: that has not arrived */
-	KEPT(struct mqtt_encoded packet, mqtt_flight.packet) /* a copy while it waits, if memory allows */
-	/* when it was requested again for lack of a copy; 0: not yet */
+	/* the subject that acknowledges the PUBREL stored in JetStream; NULL: that has not
+	 * arrived */
+	KEPT(char *release_subject, mqtt_flight.release_subject)
+	/* a copy of the PUBLISH while it waits to be sent, if memory allows */
+	KEPT(struct mqtt_encoded packet, mqtt_flight.packet)
+	/* when the message was requested again because `packet` had no copy; 0: not yet */
 	KEPT(struct mono refetched, mqtt_flight.refetched)
 	KEPT(struct mono sent_at, mqtt_flight.sent_at)
-	KEPT(struct mono renewed, mqtt_flight.renewed) /* of a shared subscription: when its ack_wait last began */
+	/* in a shared subscription: when the message's ack_wait last began */
+	KEPT(struct mono renewed, mqtt_flight.renewed)
 	KEPT(int64_t expires_ms, mqtt_flight.expires_ms)
-	KEPT(uint64_t listed, mqtt_flight.is_listed) /* the first version of the ledger that holds it; 0: none */
-	KEPT(uint16_t id, mqtt_flight.id) /* 0: none yet */
+	/* the first version of session->ledger that has its packet identifier; 0: none */
+	KEPT(uint64_t listed, mqtt_flight.is_listed)
+	KEPT(uint16_t id, mqtt_flight.id) /* the packet identifier; 0: none yet */
 	KEPT(uint8_t qos, mqtt_flight.qos)
 	KEPT(bool released, mqtt_flight.released)
-	/* its PUBREL waits until JetStream has confirmed the acknowledgement */
+	/* the PUBLISH is done with; PUBREL is sent once JetStream has confirmed our
+	 * acknowledgement */
 	KEPT(bool confirming, mqtt_flight.confirming)
-	KEPT(bool release_sent, mqtt_flight.release_sent) /* on this connection */
-	KEPT(bool restored, mqtt_flight.restored) /* from the ledger, so its PUBREC may have gone to another process */
+	/* PUBREL was sent on the present connection */
+	KEPT(bool release_sent, mqtt_flight.release_sent)
+	/* loaded from the stored packet identifiers, so another process may have got its PUBREC */
+	KEPT(bool restored, mqtt_flight.restored)
 );
 
-struct mqtt_ledger MEMBERS( /* qos2_ledger.h */
+/* The packet identifiers of a session's QoS 2 deliveries, which are stored in JetStream
+ * (qos2_ledger.h). */
+struct mqtt_ledger MEMBERS(
 	KEPT(struct mqtt_flights flights, mqtt_flight.is_listed)
-	DERIVED(uint64_t written, stored) /* versions */
-	KEPT(uint32_t token, mqtt_session.ledger_token) /* ties it to the record; 0: the session has none */
+	/* version numbers: the last one sent to JetStream, and the last one that it confirmed */
+	DERIVED(uint64_t written, stored)
+	/* also stored in the session's record, to detect an outdated ledger; 0: no ledger */
+	KEPT(uint32_t token, mqtt_session.ledger_token)
 	DERIVED(uint32_t count)
 	KEPT(bool exists, mqtt_session.ledger_exists)
 	KEPT(bool dirty, mqtt_session.ledger_dirty)
@@ -251,86 +300,109 @@ struct mqtt_ledger MEMBERS( /* qos2_ledger.h */
 
 /* What a session waits for.  session.h draws the transitions. */
 enum mqtt_state {
-	MQTT_SETTLED, /* nothing, or only calls whose result leads nowhere */
+	MQTT_SETTLED, /* idle; open requests, if any, need no further step */
 
-	MQTT_SETTING_UP, /* CONNECT */
+	MQTT_SETTING_UP, /* this and the next four are the steps of a CONNECT */
 	MQTT_CONVERTING,
 	MQTT_LOADING,
 	MQTT_OPENING,
 	MQTT_ACCEPTING,
 
-	MQTT_CHANGING, /* SUBSCRIBE and UNSUBSCRIBE */
+	MQTT_CHANGING, /* from here on: the steps of SUBSCRIBE and UNSUBSCRIBE */
 	MQTT_MEASURING,
 	MQTT_CONFIRMING,
 	MQTT_FETCHING,
 	MQTT_SAVING_BACKLOG,
 
-	MQTT_CLAIMING_WILL, /* without a device */
+	MQTT_CLAIMING_WILL, /* this and the next are for a session without a client */
 	MQTT_EVICTING,
 };
 
 struct mqtt_session MEMBERS(
-	DERIVED(struct wheel_timer timer) /* first: for the Will and expiry; with a device, for deliveries */
+	/* Must be first, for casts.  Without a client it times the Will and the expiry; with one,
+	 * periodic work on deliveries. */
+	DERIVED(struct wheel_timer timer)
 	KEPT(struct mqtt_tenant *tenant, mqtt_tenant)
-	DERIVED(struct mqtt_device *device) /* may be NULL, like the next */
+	/* the connected client; `waiter` is one that waits to take over.  Both may be NULL. */
+	DERIVED(struct mqtt_device *device)
 	TRANSIENT(struct mqtt_device *waiter)
 	KEPT(struct mono taken_over, mqtt_session.taken_over)
 	DERIVED(SLIST_ENTRY(mqtt_session) inherited)
 
 	TRANSIENT(enum mqtt_state state) /* only session.c sets it */
-	TRANSIENT(uint32_t calls) /* the state lasts until they are answered */
-	TRANSIENT(struct mqtt_change *change) /* the SUBSCRIBE or UNSUBSCRIBE in work */
+	TRANSIENT(uint32_t calls) /* open requests; the state lasts until they are answered */
+	TRANSIENT(struct mqtt_change *change) /* the SUBSCRIBE or UNSUBSCRIBE being handled */
 
 	/* Events that wait for the state to end. */
-	TRANSIENT(bool failed) /* the work ends, and the record is read again */
+	/* a step has failed: the state is dropped, and must be loaded again */
+	TRANSIENT(bool failed)
 	TRANSIENT(bool forestalled) /* another server saved the record before this one did */
-	TRANSIENT(bool review_due) /* the timer fired without a device, or a sweep found the record */
-	TRANSIENT(bool due) /* the device left, or the record was reviewed */
+	/* load the record: the timer fired without a client, or a scan of stored sessions found
+	 * it */
+	TRANSIENT(bool review_due)
+	/* check the Will and expiry: the client has left, or the record was loaded */
+	TRANSIENT(bool due)
 	TRANSIENT(bool backlog_due)
-	TRANSIENT(void *eviction) /* the environment's token; NULL: nobody asked for one */
-	TRANSIENT(uint64_t peer_seq) /* of the last record that another server was seen to save */
+	/* an operator's request to end the session, for env->evicted; NULL: none */
+	TRANSIENT(void *eviction)
+	/* stream sequence of the last record that another server was seen to save */
+	TRANSIENT(uint64_t peer_seq)
 
-	TRANSIENT(uint32_t doubts) /* doubt.h: one for each review, until it has no call left */
-	TRANSIENT(uint8_t conflicts) /* saves of this CONNECT that were forestalled */
-	TRANSIENT(uint8_t evictions) /* devices and records that this eviction has ended */
+	/* calls of mqtt_session_review(); subtracted from the account's count (doubt.h) once no
+	 * request is open */
+	TRANSIENT(uint32_t doubts)
+	TRANSIENT(uint8_t conflicts) /* times in this CONNECT that another server saved first */
+	/* clients closed and records expired for the present `eviction`; limits its retries */
+	TRANSIENT(uint8_t evictions)
 	DERIVED(bool loaded)
 	KEPT(bool dirty, mqtt_session.dirty)
 	TRANSIENT(bool resumed)
 	KEPT(bool will_stored, mqtt_session.will_stored)
 	TRANSIENT(bool foreign) /* another server saved the record that was loaded */
 
-	KEPT(uint64_t seq, mqtt_session.seq) /* of the record; 0: there is none */
-	KEPT(uint64_t owner, mqtt_session.owner) /* as mqtt_device.user */
-	KEPT(int64_t issued, mqtt_session.issued) /* likewise */
-	KEPT(uint32_t expiry_s, mqtt_session.expiry_s) /* 0: it ends with its connection */
+	/* stream sequence of the session's record; 0: none is stored */
+	KEPT(uint64_t seq, mqtt_session.seq)
+	/* mqtt_hash_key() of the name of the user who owns the session; 0: anonymous */
+	KEPT(uint64_t owner, mqtt_session.owner)
+	/* Unix time at which the owner's JWT was issued; 0: no JWT */
+	KEPT(int64_t issued, mqtt_session.issued)
+	/* how long the session outlives its connection; 0: not at all */
+	KEPT(uint32_t expiry_s, mqtt_session.expiry_s)
 	KEPT(int64_t left_ms, mqtt_session.left_ms) /* Unix time of the disconnect; 0 while connected */
 	KEPT(struct name_list filters, mqtt_filter)
-	DERIVED(uint32_t consumers, shared) /* of the filters: all, and those of shared subscriptions */
+	/* counts of its filters' consumers: all, and those of shared subscriptions */
+	DERIVED(uint32_t consumers, shared)
 	KEPT(struct mqtt_consumer releases, mqtt_session.has_releases)
-	KEPT(struct mqtt_will *will, mqtt_will) /* of a device that is gone */
-	TRANSIENT(uint64_t will_claim) /* the record that is being replaced to publish it; 0: none */
-	DERIVED(bool no_local) /* some filter asked for it */
+	/* the pending Will of a client that has disconnected */
+	KEPT(struct mqtt_will *will, mqtt_will)
+	/* sequence of the record that our save must replace before this server may publish the
+	 * Will; 0: none */
+	TRANSIENT(uint64_t will_claim)
+	DERIVED(bool no_local) /* some filter has the option No Local */
 
-	/* amend.c */
+	/* Changes that are stored without rewriting the whole record (amend.c). */
 	TRANSIENT(void (*amended)(struct mqtt_session *, const struct mqtt_context *record))
 	KEPT(uint32_t amendments, mqtt_session.amendments)
 	KEPT(bool amendable, mqtt_session.amendable)
 
-	/* backlog.c, fetch.c */
+	/* Retained messages that are still to be sent (backlog.c, fetch.c). */
 	KEPT(TAILQ_HEAD(, mqtt_part) backlogs, mqtt_backlog)
-	KEPT(struct id_table live, mqtt_live) /* fingerprints of the retained messages that came live */
-	TRANSIENT(struct mqtt_fetch *fetch) /* NULL: none is being fetched */
+	/* fingerprints of retained messages that were published during the fetch, which skips
+	 * them */
+	KEPT(struct id_table live, mqtt_live)
+	TRANSIENT(struct mqtt_fetch *fetch) /* NULL: no retained messages are being fetched */
 	DERIVED(bool backlog_changed)
 	KEPT(bool backlog_stored, mqtt_session.backlog_stored)
 
-	/* flight.c */
+	/* Unfinished deliveries (flight.c). */
 	KEPT(struct mqtt_flights sent, mqtt_flight)
 	KEPT(struct mqtt_flights waiting, mqtt_flight)
 	KEPT(struct mqtt_flights dormant, mqtt_flight)
-	KEPT(struct mqtt_flights held, mqtt_flight) /* behind retained messages that are being fetched */
+	/* deliveries that wait until the retained messages are fetched */
+	KEPT(struct mqtt_flights held, mqtt_flight)
 	DERIVED(uint32_t retained_flights)
 	KEPT(struct mqtt_ledger ledger, mqtt_session.ledger_token)
-	DERIVED(struct id_table flights) /* by packet identifier */
+	DERIVED(struct id_table flights) /* unfinished deliveries, by packet identifier */
 	DERIVED(size_t waiting_bytes)
 	DERIVED(uint32_t in_flight) /* the length of `sent` */
 	KEPT(uint16_t last_id, mqtt_session.last_id)
@@ -351,14 +423,18 @@ mqtt_has_peers(const struct mqtt_tenant *t)
 	return (t->broker->has_peers);
 }
 
-/* mqtt_has_company - other brokers use the same streams, on this server or on others. */
+/* mqtt_has_company - whether other workers or other servers use the same MQTT streams. */
 static inline bool
 mqtt_has_company(const struct mqtt_tenant *t)
 {
 	return (t->broker->has_peers || t->broker->siblings > 0);
 }
 
-/* A table as a set of numbers other than 0, which can be listed.  mqtt_set_add - 0; -1: no memory.  mqtt_set_next - 0: the end. */
+/*
+ * An id_table used as a set of numbers other than 0.
+ * mqtt_set_add - returns 0, or -1 without memory.
+ * mqtt_set_next - iterates over the set; returns 0 at the end.
+ */
 static inline int
 mqtt_set_add(struct id_table *set, uintptr_t n)
 {
@@ -371,7 +447,8 @@ mqtt_set_next(const struct id_table *set, size_t *cursor)
 	return ((uintptr_t)id_table_next(set, cursor));
 }
 
-/* mqtt_queued_bytes - of the requests that wait for JetStream. */
+/* mqtt_queued_bytes - total size of the requests that wait to be sent to JetStream, or sent
+ * again. */
 static inline size_t
 mqtt_queued_bytes(const struct mqtt_broker *b)
 {
