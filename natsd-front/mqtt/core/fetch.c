@@ -14,20 +14,23 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define SINGLES 16u /* messages that cost less than making a consumer */
-#define BATCH 8192u /* each pull costs natsd-js a commit */
-#define BATCH_BYTES (2u << 20) /* and one message; at most a quarter of max_pending */
+#define SINGLES 16u /* messages fetched one by one before a consumer is worth creating */
+#define BATCH 8192u /* messages per pull; large, since each pull costs natsd-js a commit */
+/* a pull asks for this, or a quarter of max_pending if that is less, plus max_payload */
+#define BATCH_BYTES (2u << 20)
 #define CONSUMER_IDLE_NS (60 * NS_PER_S)
 
-struct mqtt_fetch { /* of the first part in the session's list */
+/* Progress in reading retained messages for the first subscription in session->backlogs. */
+struct mqtt_fetch {
 	uint32_t singles;
-	char consumer[MQTT_NAME_MAX]; /* "": none */
-	uint64_t number, number_at_pull; /* of its last delivery */
-	uint32_t wanted;		 /* further messages of the pull */
+	char consumer[MQTT_NAME_MAX]; /* name of the temporary consumer; "": none */
+	/* consumer sequence of the last delivery: now, and when the present pull began */
+	uint64_t number, number_at_pull;
+	uint32_t wanted;		 /* messages that the present pull may still bring */
 	bool broken;
 };
 
-/* ---- one by one ---- */
+/* ---- fetching retained messages one by one ---- */
 
 static void
 take(struct mqtt_part *p, const struct mqtt_stored *stored)
@@ -39,7 +42,8 @@ take(struct mqtt_part *p, const struct mqtt_stored *stored)
 	p->backlog.next = stored->seq + 1;
 }
 
-/* The last match of a filter with wildcards only gives the end of the range. */
+/* While backlog.last is 0, the reply has the last matching message, which sets the end of the
+ * range.  For a filter with wildcards it is not delivered yet, since earlier ones come first. */
 static void
 on_fetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -108,7 +112,8 @@ create_consumer(struct mqtt_session *s, const struct mqtt_part *p)
 	    &(struct mqtt_call){ .done = on_created, .session = s });
 }
 
-/* Anything but the consumer's next delivery ends the pull. */
+/* Takes one message of a pull, and returns true if that ends the pull.  A status message or a gap
+ * in the consumer sequence ends it early. */
 static bool
 take_pulled(const struct mqtt_call *call, const struct msg *m)
 {
@@ -172,7 +177,8 @@ mqtt_fetch_begin(struct mqtt_session *s)
 	return (0);
 }
 
-/* A device that does not read is closed at its write deadline.  Its successor does not wait for that. */
+/* Fetching pauses while the client has much unsent output, at most until its write deadline closes
+ * it.  A new connection that waits for the session (s->waiter) ends that pause. */
 static bool
 waits_for_device(const struct mqtt_session *s)
 {
@@ -212,7 +218,7 @@ mqtt_fetch_end(struct mqtt_session *s)
 {
 	if (s->fetch == NULL)
 		return;
-	if (s->calls == 0) /* otherwise the broker is being freed */
+	if (s->calls == 0) /* calls are open only if the broker is being freed; then send nothing */
 		drop_consumer(s);
 	id_table_free(&s->live);
 	s->tenant->fetches--;

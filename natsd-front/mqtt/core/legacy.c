@@ -11,7 +11,7 @@
 
 #define IF_ABSENT STR("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:0\r\n\r\n")
 
-/* The next call of a chain. */
+/* A call with the session and context of `call`, and a new callback and tag. */
 #define THEN(call, callback, number) (&(struct mqtt_call){ .done = (callback), \
 	.session = (call)->session, .context = (call)->context, .tag = (number) })
 
@@ -47,7 +47,7 @@ copy(const struct mqtt_reply *r, struct mqtt_request to, const struct mqtt_call 
 	mqtt_send(call->session->tenant, &to, call);
 }
 
-/* ---- sessions: the context lists their streams, and the tag is an index ---- */
+/* ---- converting old sessions: call->context lists their streams, call->tag is an index ---- */
 
 static const char *
 stream_at(const struct mqtt_call *call, uint64_t index)
@@ -65,7 +65,7 @@ on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
 	move_session(call, call->tag + 1);
 }
 
-/* A stream that holds no session is somebody else's, and stays. */
+/* A stream that holds no session record is an application's, and is not deleted. */
 static void
 on_session_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -136,7 +136,7 @@ mqtt_legacy_move_sessions(struct mqtt_session *s)
 	mqtt_context_release(first.context);
 }
 
-/* ---- retained messages: the context is the stream's configuration, the tag a sequence ---- */
+/* ---- converting retained messages: call->context is the stream's config, tag a sequence ---- */
 
 static void
 update_stream(struct str changes, const struct mqtt_call *call)

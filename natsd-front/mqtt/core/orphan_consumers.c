@@ -1,4 +1,5 @@
-/* The context of each call has an index of struct suspect, by the names of the consumers. */
+/* In this file, call->context->indexes maps the name of each consumer that may be unused to its
+ * struct suspect. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/orphan_consumers.h"
@@ -15,10 +16,11 @@
 	(&(struct mqtt_call){ .done = (step), .context = (call)->context, .tag = (number), \
 	    .seq = (call)->seq, .background = true })
 
-static const char *const streams[] = { MQTT_MESSAGES, MQTT_RELEASES }; /* by the call's seq */
+/* indexed by call->seq while their consumers are listed */
+static const char *const streams[] = { MQTT_MESSAGES, MQTT_RELEASES };
 
 struct suspect {
-	const char *stream; /* NULL: a session names the consumer */
+	const char *stream; /* the consumer's stream; NULL: a session uses the consumer */
 };
 
 static void delete_from(const struct mqtt_call *, uint64_t index);
@@ -32,7 +34,8 @@ give_up(const struct mqtt_call *call)
 
 /* ---- deleting ---- */
 
-/* An application's consumer delivers elsewhere, and one that a device uses is bound. */
+/* Deletes the consumer, unless it is an application's (its deliver subject is not MQTT's) or a
+ * client is using it (push_bound). */
 static void
 on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -66,7 +69,7 @@ delete_from(const struct mqtt_call *call, uint64_t index)
 	}
 }
 
-/* ---- striking out; the call's seq counts the suspects that are left ---- */
+/* ---- excluding the consumers that sessions use; call->seq counts the remaining ones ---- */
 
 static void
 strike_out(struct mqtt_call *call, struct json_value config)
@@ -106,7 +109,7 @@ on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 	mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", 1, THEN(call, on_record, 1));
 }
 
-/* ---- listing ---- */
+/* ---- listing the consumers ---- */
 
 static void
 on_listed(const struct mqtt_call *call, const struct mqtt_reply *r)

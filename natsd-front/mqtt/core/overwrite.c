@@ -4,11 +4,13 @@
 
 #include <stdlib.h>
 
-struct mqtt_contest { /* under the lock of env->lock_contests */
-	size_t messages;		  /* that take part */
-	size_t on_their_way;		  /* of those; all are the sender's */
+/* Orders the pending retained messages of one topic.  Guarded by env->lock_contests. */
+struct mqtt_contest {
+	size_t messages;		  /* pending messages that point at this struct */
+	/* messages that are sent and unanswered; all are from `sender` */
+	size_t on_their_way;
 	const struct mqtt_broker *sender;
-	uint64_t newest_sent, newest_stored; /* numbers of versions */
+	uint64_t newest_sent, newest_stored; /* values of mqtt_version.number */
 };
 
 static void

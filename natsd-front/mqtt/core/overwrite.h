@@ -1,12 +1,12 @@
 /*
- * overwrite - a retained message that has waited for JetStream never replaces a newer one.
+ * overwrite - keeps a retained message that had to wait for JetStream from replacing a newer one.
  *
- * Messages that are sent at once keep the order of their workers' stamps.  Each broker repeats the
- * others on its own timer, so the brokers of a server agree on every topic on which one waits:
+ * Messages that are sent at once arrive in order.  But each worker's broker retries the others on
+ * its own timer, so the brokers coordinate on every topic that has a waiting message.
  *
- *	a newer message is stored		the older one is done, since the stream would not keep it
- *	another broker's, or a newer one,	it waits for that reply, because two brokers' messages
- *	is on its way				may reach JetStream in either order
+ * If a newer message is already stored, the waiting one counts as done, since the stream would not
+ * keep it.  If a newer message or one of another broker is sent and unanswered, it waits for that
+ * reply, since the two could reach JetStream in either order.
  */
 #ifndef FRONT_MQTT_CORE_OVERWRITE_H
 #define FRONT_MQTT_CORE_OVERWRITE_H
@@ -15,20 +15,25 @@
 
 enum mqtt_turn { MQTT_TURN_SEND, MQTT_TURN_WAIT, MQTT_TURN_REPLACED };
 
-struct mqtt_overwrite { /* of one request.  Zeroed, it is no retained message, and is always sent */
+/* The ordering state of one request.  Zeroed, the request is no retained message and never
+ * waits. */
+struct mqtt_overwrite {
 	struct mqtt_version version;
-	struct mqtt_contest *contest; /* of its topic; NULL: it takes no part */
+	/* shared by the pending messages of its topic; NULL: this one is not being ordered */
+	struct mqtt_contest *contest;
 	bool is_sent;
 };
 
-/* mqtt_overwrite_waits - the message could not be sent in its turn.  Without memory it stays unordered. */
+/* mqtt_overwrite_waits - registers a retained message that could not be sent at once, so that it is
+ * ordered against later ones on its topic.  Without memory it stays unordered. */
 void mqtt_overwrite_waits(struct mqtt_broker *, struct mqtt_overwrite *);
 
-/* mqtt_overwrite_begin - before each attempt.  mqtt_overwrite_unsent - that attempt has failed. */
+/* mqtt_overwrite_begin - call it before each attempt to send; the result says whether to send.
+ * mqtt_overwrite_unsent - call it if that attempt has failed. */
 enum mqtt_turn mqtt_overwrite_begin(struct mqtt_broker *, struct mqtt_overwrite *);
 void mqtt_overwrite_unsent(struct mqtt_broker *, struct mqtt_overwrite *);
 
-/* mqtt_overwrite_end - its call is over.  The second time does nothing. */
+/* mqtt_overwrite_end - call it when the request has ended.  A second call does nothing. */
 void mqtt_overwrite_end(struct mqtt_broker *, struct mqtt_overwrite *, bool is_stored);
 
 #endif

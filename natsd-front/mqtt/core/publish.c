@@ -19,29 +19,35 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define OUTBOX_BYTES ((size_t)4 << 20) /* of a server; above this a device has one packet in work at a time */
+/* If all workers together have queued more than this for JetStream, each client may have only one
+ * unacknowledged packet. */
+#define OUTBOX_BYTES ((size_t)4 << 20)
 #define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
 #define STAGED_SUBJECT STR("Nmqtt-Subject")
 
 struct mqtt_ack {
-	uint64_t staged_seq; /* to delete once the message is stored; 0: none */
-	struct mqtt_context *loaded; /* the reply with the staged message, until earlier ones are released */
+	/* sequence of the QoS 2 copy in MQTT_STAGED, to delete once the message is stored; 0:
+	 * none */
+	uint64_t staged_seq;
+	/* JetStream's reply with the QoS 2 message, kept until earlier PUBRELs are handled */
+	struct mqtt_context *loaded;
 	uint16_t id;
-	uint8_t type; /* 0: none is sent, for a retained message of QoS 0 */
+	uint8_t type; /* packet type to send; 0: none, for a retained message of QoS 0 */
 	uint8_t code;
-	uint8_t calls; /* that it waits for */
+	uint8_t calls; /* JetStream requests that must finish before it is sent */
 	bool loading;
 	bool overtaken; /* a PUBREC whose PUBREL is here already */
 	bool repeats;	/* the PUBLISH has the DUP flag */
 };
 
-/* One message on its way. */
+/* A published message while it is delivered and stored. */
 struct passage {
 	struct mqtt_tenant *tenant;
-	struct mqtt_device *device; /* NULL: a Will */
-	uint32_t ack;		    /* its place in the device's ring */
-	uint64_t staged_seq;	    /* QoS 2 after PUBREL */
-	bool stored;		    /* this copy is for the stream */
+	struct mqtt_device *device; /* the publisher; NULL for a Will */
+	uint32_t ack;		    /* position of its acknowledgement in device->acks */
+	uint64_t staged_seq;	    /* QoS 2 after PUBREL: its sequence in MQTT_STAGED; else 0 */
+	/* this copy goes to the stream, and not directly to subscribers */
+	bool stored;
 	struct mqtt_message m;
 };
 
@@ -85,7 +91,7 @@ send_acks(struct mqtt_device *d)
 	d->acks = NULL;
 }
 
-/* The oldest that is not sent yet; id 0: any.  NULL: there is none. */
+/* The oldest unsent acknowledgement of this type and packet id (0: any); NULL: there is none. */
 static struct mqtt_ack *
 find_ack(const struct mqtt_device *d, unsigned type, uint16_t id)
 {
@@ -106,7 +112,8 @@ depends_on_earlier(struct mqtt_device *d, const struct mqtt_packet *p)
 	}
 	if (p->type == MQTT_PUBREL || p->type == MQTT_DISCONNECT || MQTT_QOS(p->publish.flags) == 2)
 		return (find_ack(d, MQTT_PUBCOMP, p->id) != NULL);
-	/* Their replies are the only sign that a retained message of QoS 0 is stored. */
+	/* PINGREQ and SUBSCRIBE wait for pending retained messages of QoS 0, since their replies
+	 * are the client's only sign that those are stored. */
 	return ((p->type == MQTT_PINGREQ || p->type == MQTT_SUBSCRIBE) && find_ack(d, 0, 0) != NULL);
 }
 
@@ -124,7 +131,7 @@ mqtt_publisher_must_wait(struct mqtt_device *d, const struct mqtt_packet *p)
 	return (true);
 }
 
-/* A call that the route's acknowledgement waits for. */
+/* Prepares a JetStream call that must finish before the message is acknowledged. */
 static struct mqtt_call
 call_for(const struct passage *r, void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
 {
@@ -137,7 +144,8 @@ call_for(const struct passage *r, void (*done)(const struct mqtt_call *, const s
 	return (call);
 }
 
-/* error NULL: the call succeeded.  Otherwise the device has to send the packet again. */
+/* Ends a call from call_for(), and sends the acknowledgements that are now due.  After an error a
+ * client that expects one is disconnected, so that it sends the packet again. */
 static void
 settle(const struct mqtt_call *call, const char *error)
 {
@@ -161,7 +169,8 @@ settle(const struct mqtt_call *call, const char *error)
 	send_acks(d);
 }
 
-/* A staged copy goes even if its device has left, or a repeated PUBREL would deliver it again. */
+/* The QoS 2 copy in MQTT_STAGED is deleted even if the client has left; otherwise a repeated PUBREL
+ * would deliver it again. */
 static void
 on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -173,8 +182,9 @@ on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 /* ---- routing ---- */
 
 /*
- * A subscription may want Retain As Published, or be fetching retained messages (backlog.h).  Only
- * a message that is delivered at once can do without the flag, as all do in nats-server.
+ * Whether the RETAIN flag goes into the message's header.  Subscribers need it for Retain As
+ * Published, and while they fetch retained messages (backlog.h).  It is left out, as nats-server
+ * always does, only if the message is delivered at once and there can be no such subscriber.
  */
 static bool
 keeps_retain_flag(const struct passage *r)
@@ -185,7 +195,8 @@ keeps_retain_flag(const struct passage *r)
 	    t->fetches > 0 || mqtt_has_company(t));
 }
 
-/* The block, in the broker's scratch; STR_NONE: no memory.  name: of one more line, or empty. */
+/* Builds the message's NATS headers in broker->headers, with the extra header `name` unless that is
+ * empty.  STR_NONE: no memory. */
 static struct str
 headers_of(const struct passage *r, struct str name, struct str value)
 {
@@ -208,8 +219,11 @@ headers_of(const struct passage *r, struct str name, struct str value)
 	return (rc == 0 ? buf_str(out) : STR_NONE);
 }
 
-/* The empty record has replaced the retained message, and now goes too.  Across a leaf node
- * the stream of another domain may answer first, with a sequence of its own. */
+/*
+ * An empty message has replaced the retained one, and is now deleted too.  The domain is checked
+ * because, across a leaf connection, another domain's stream may answer first with its own
+ * sequence.
+ */
 static void
 on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -237,12 +251,15 @@ retain(const struct passage *r)
 	if (m.payload.n > 0)
 		mqtt_send(r->tenant, &(struct mqtt_request){ STR(SPARKPLUG_CERTIFICATES), m.subject,
 		    .payload = m.payload }, NULL);
-	m.user = STR_NONE; /* the certificate is the server's message */
+	m.user = STR_NONE; /* the server, not the user, publishes the Sparkplug certificate */
 	return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX SPARKPLUG_CERTIFICATES, &m, &call));
 }
 
-/* The message ID makes the store of a repeated PUBREL a duplicate.  It names the domain, since the
- * message also reaches the streams of other domains, whose sequences overlap with ours. */
+/*
+ * Adds a Nats-Msg-Id, so that the stream drops the duplicate after a repeated PUBREL.  The ID
+ * includes the domain, since the message also reaches streams of other domains, whose sequences
+ * overlap with ours.
+ */
 static struct str
 headers_with_id(const struct passage *r)
 {
@@ -254,7 +271,8 @@ headers_with_id(const struct passage *r)
 	return (headers_of(r, STR("Nats-Msg-Id"), str_of(id)));
 }
 
-/* The block that headers_of() made, with the choices among shared subscriptions. */
+/* Extends the result of headers_of() with the domain that is chosen for each matching shared
+ * subscription (share.h). */
 static struct str
 headers_with_shares(const struct passage *r)
 {
@@ -275,7 +293,8 @@ store(struct passage r)
 
 	r.stored = true;
 	call.seq = r.staged_seq;
-	call.resendable = r.staged_seq != 0 || MQTT_QOS(r.m.flags) == 1; /* a released one has an id */
+	/* QoS 1 allows duplicates, and a QoS 2 message after PUBREL has a Nats-Msg-Id */
+	call.resendable = r.staged_seq != 0 || MQTT_QOS(r.m.flags) == 1;
 	headers = r.staged_seq != 0 ? headers_with_id(&r) : headers_of(&r, STR_NONE, STR_NONE);
 	if (headers.p != NULL && mqtt_has_peers(r.tenant))
 		headers = headers_with_shares(&r);
@@ -286,7 +305,7 @@ store(struct passage r)
 	return (0);
 }
 
-/* 0; -1: no memory. */
+/* Retains, delivers and stores the message as its flags say.  Returns 0, or -1 without memory. */
 static int
 route(const struct passage *r)
 {
@@ -309,7 +328,7 @@ reply_of(struct mqtt_broker *b, struct str topic)
 	return (mqtt_topic_fault(topic, false) == NULL ? mqtt_to_subject(topic, b->reply) : STR_NONE);
 }
 
-/* All of r->m but its subject and user.  0; -1: no memory. */
+/* Fills in r->m from the PUBLISH, except for subject and user.  Returns 0, or -1 without memory. */
 static int
 translate(struct passage *r, const struct mqtt_session *s, const struct mqtt_publish *p)
 {
@@ -328,7 +347,7 @@ translate(struct passage *r, const struct mqtt_session *s, const struct mqtt_pub
 	return (0);
 }
 
-/* An empty subject is a message that a mapping drops. */
+/* An empty subject means that a mapping has dropped the message. */
 static bool
 is_permitted(const struct passage *r, struct mqtt_device *d)
 {
@@ -337,7 +356,8 @@ is_permitted(const struct passage *r, struct mqtt_device *d)
 
 /* ---- QoS 2 ---- */
 
-/* The reply scratch is free until PUBREL. */
+/* The end of the subject under which a QoS 2 message awaits its PUBREL.  It overwrites
+ * broker->reply, which is safe because the reply subject is made again at PUBREL. */
 static struct str
 staged_name(const struct mqtt_session *s, uint16_t id)
 {
@@ -364,7 +384,8 @@ on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
 	settle(call, repeated ? NULL : r->error);
 }
 
-/* A repetition on this connection needs no store, and its PUBREC follows that of the first. */
+/* Stores a QoS 2 message until its PUBREL.  A repeated PUBLISH on this connection is not stored
+ * again, and its PUBREC follows that of the first. */
 static int
 stage(const struct passage *r, uint16_t id)
 {
@@ -403,7 +424,8 @@ unstage(const struct passage *r)
 	ack_at(r->device, r->ack)->staged_seq = 0;
 }
 
-/* Only the lines that properties can produce are carried over.  0; -1: no memory. */
+/* Rebuilds r->m from a stored QoS 2 message, with only the headers that MQTT properties can
+ * produce.  Returns 0, or -1 without memory. */
 static int
 restore(struct passage *r, const struct mqtt_stored *staged)
 {
@@ -427,7 +449,8 @@ restore(struct passage *r, const struct mqtt_stored *staged)
 	return (0);
 }
 
-/* Returns NULL, or the reason why the device has to go. */
+/* Publishes the QoS 2 message in `reply` after its PUBREL.  Returns NULL, or the reason to
+ * disconnect the client. */
 static const char *
 release(struct passage *r, const struct mqtt_context *reply)
 {
@@ -450,7 +473,8 @@ release(struct passage *r, const struct mqtt_context *reply)
 	return (error);
 }
 
-/* In the order of the PUBRELs, which the replies of a cluster need not keep. */
+/* Publishes the loaded QoS 2 messages in the order of their PUBRELs; a cluster may answer the loads
+ * in another order. */
 static void
 release_loaded(struct mqtt_device *d, struct mqtt_call call)
 {
@@ -538,8 +562,11 @@ size_of(const struct mqtt_message *m)
 	return (MQTT_PLAIN_HEADERS.n + m->headers.n + m->payload.n);
 }
 
-/* 0; -1: no memory.  QoS 2 is judged at PUBREL, except that 5.0 can refuse only in PUBREC.  A response must not
- * count twice. */
+/*
+ * Returns 0, or -1 without memory.  Permissions for QoS 2 are checked at PUBREL.  MQTT 5.0 can
+ * refuse only in PUBREC, so it is checked here too, except for a response: two checks would count
+ * it twice against allow_responses.
+ */
 static int
 publish(struct passage *r, uint16_t id)
 {
@@ -626,7 +653,7 @@ mqtt_publish_unchecked(struct mqtt_session *s, const struct mqtt_publish *p, str
 
 /* ---- imports ---- */
 
-/* 0; -1: no memory. */
+/* Adds the reply subject as the header Nmqtt-Response.  Returns 0, or -1 without memory. */
 static int
 add_response_topic(struct buf *out, struct str reply)
 {
@@ -637,7 +664,8 @@ add_response_topic(struct buf *out, struct str reply)
 	return (rc);
 }
 
-/* The publisher's response topic and client ID mean nothing in another account.  0; -1: no memory. */
+/* Copies the headers for another account, without the publisher's response topic and client ID,
+ * which mean nothing there.  Returns 0, or -1 without memory. */
 static int
 export_headers(struct str headers, struct str reply, struct buf *out)
 {
@@ -647,7 +675,8 @@ export_headers(struct str headers, struct str reply, struct buf *out)
 	for (size_t at = 0; header_next(headers, &at, &name, &value);) {
 		if (!str_eq(name, STR("Nmqtt-Response")) && !str_eq(name, STR("Nmqtt-Client")))
 			rc |= mqtt_header_add(out, name, value);
-		/* Ahead of an encoded response topic, since the first one counts. */
+		/* Added early: an encoded property may hold another response topic, and the first
+		 * one wins. */
 		if (str_eq(name, STR("Nmqtt-Pub")) && reply.n > 0)
 			rc |= add_response_topic(out, reply);
 	}

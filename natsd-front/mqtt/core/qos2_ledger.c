@@ -98,7 +98,8 @@ mqtt_ledger_suspend(struct mqtt_session *s)
 
 /* ---- reading ---- */
 
-/* 0; -1: no memory. */
+/* Restores the QoS 2 deliveries from the stored text, unless its token is outdated.  Returns 0, or
+ * -1 without memory. */
 static int
 restore(struct mqtt_session *s, struct str text)
 {

@@ -1,4 +1,5 @@
-/* The context of each call is the consumer's info, and its tag the searches that are left. */
+/* In this file, call->context holds the consumer's info, and call->tag is the number of lookups
+ * that are still allowed. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/device.h"
@@ -20,7 +21,7 @@ position(struct json_value info, const char *which, const char *key)
 	return (mqtt_json_number(pick(info, which), key));
 }
 
-/* After an error, JetStream repeats the rest when ack_wait is over. */
+/* An error is ignored: JetStream redelivers the remaining messages anyway after ack_wait. */
 static void
 on_found(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -54,7 +55,8 @@ recall_from(struct mqtt_session *s, struct mqtt_context *context, uint64_t seq, 
 		    .done = on_found, .session = s, .context = context, .tag = searches - 1 });
 }
 
-/* Other consumers may keep messages that this one has finished, so the searches are limited. */
+/* The lookups are limited, since the stream may hold many messages that this consumer has
+ * acknowledged and that only other consumers still need. */
 void
 mqtt_recall(struct mqtt_session *s, struct json_value info)
 {

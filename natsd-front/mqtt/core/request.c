@@ -13,16 +13,18 @@
 #include "natsd-front/mqtt/core/env.h"
 
 #define TIMEOUT_NS (5 * NS_PER_S)
-#define RETRY_MS 50	/* after a request reached nobody */
-#define SILENCE_MS 1000 /* before a repeatable call is repeated */
+#define RETRY_MS 50	/* wait before retrying a request that reached no subscriber */
+#define SILENCE_MS 1000 /* wait for a reply before a repeatable call is sent again */
 #define DELAY_MS 250
 #define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<number>.<time>.<pending> */
 #define REPLY_MAX 64
-#define KEPT_BYTES (1u << 20) /* of an empty queue */
+#define KEPT_BYTES (1u << 20) /* an empty queue keeps its buffer up to this size */
 
-struct queued { /* in the outbox; then subject, line, body and CR LF */
+/* Heads a request in broker->outbox; the subject, the rest of the MSG line, body and CR LF
+ * follow. */
+struct queued {
 	struct account *account;
-	uint64_t call; /* 0: none */
+	uint64_t call; /* id of the call that awaits the reply; 0: none */
 	struct mono deadline;
 	size_t subject_n, reply_n, line_n, headers_n, body_n;
 };
@@ -97,7 +99,7 @@ mqtt_call_device(const struct mqtt_call *call)
 
 /* ---- replies ---- */
 
-/* Its length is SIZE_MAX if it is no base64, or without memory. */
+/* Decodes a base64 string.  The result's length is SIZE_MAX for invalid input or no memory. */
 static struct str
 decode(struct json_value value, struct arena *memory)
 {
@@ -134,7 +136,7 @@ mqtt_stored_json(const struct mqtt_tenant *t, struct json_value reply, uint64_t 
 	return (json.kind == JSON_OBJECT ? json : none);
 }
 
-/* The longer form has a domain and an account before the stream. */
+/* The longer form of a $JS.ACK subject has a domain and an account before the stream. */
 bool
 mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
 {
@@ -191,7 +193,7 @@ mqtt_reply_arrived(void *tenant, const struct msg *m)
 	if (call->take != NULL) {
 		if (call->take(call, m))
 			queue_reply(t->broker, id, STR(""));
-	} else if (m->hdr == 0 || m->body.n > m->hdr) { /* a bare status: it was not executed */
+	} else if (m->hdr == 0 || m->body.n > m->hdr) { /* a status without a body is ignored */
 		queue_reply(t->broker, id, (struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
 	}
 }
@@ -220,8 +222,8 @@ parse_reply(const struct mqtt_call *call, struct str text, struct err *why)
 	return (r);
 }
 
-/* Across a leaf connection another domain stores the message too.  Its acknowledgement says nothing
- * about our streams, which may be cut off. */
+/* Whether a publish acknowledgement is from another JetStream domain, which stores the message too
+ * across a leaf connection.  It says nothing about our streams, which may be cut off. */
 static bool
 is_foreign_ack(struct mqtt_tenant *t, struct str text)
 {
@@ -238,7 +240,7 @@ is_foreign_ack(struct mqtt_tenant *t, struct str text)
 	return (!str_eq(domain, mqtt_acks_domain(t)) && mqtt_domain_is_certain(t));
 }
 
-/* An error leaves the name as it was. */
+/* Notes the domain that JetStream names; after an error t->domain stays as it was. */
 static void
 on_domain(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -265,7 +267,7 @@ mqtt_ask_domain(struct mqtt_tenant *t)
 		t->domain_state = MQTT_DOMAIN_ASKED;
 }
 
-/* The acknowledgement is judged again when JetStream has named its domain. */
+/* Keeps an acknowledgement from an unexpected domain until JetStream has named its domain. */
 static void
 set_aside(struct mqtt_tenant *t, uint64_t id, struct str text)
 {
@@ -307,7 +309,7 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 
 #define FAILURE(text) STR("{\"error\":{\"description\":\"" text "\"}}")
 
-/* Callbacks do not deliver, so the inbox stays as it is meanwhile. */
+/* The callbacks deliver no messages, so no reply is added to b->inbox while it is read. */
 void
 mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_call *))
 {
@@ -336,7 +338,7 @@ mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_c
 
 /* ---- requests ---- */
 
-/* Returns its id, or 0 without memory. */
+/* Registers a copy of the call.  Returns its id, or 0 without memory. */
 static uint64_t
 begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
 {
@@ -401,7 +403,7 @@ enqueue(struct mqtt_broker *b, struct account *account, const struct mqtt_reques
 	struct wr out;
 
 	if (room == NULL) {
-		mqtt_count_lost(b); /* and the call times out */
+		mqtt_count_lost(b); /* the request's call, if it has one, will time out */
 		return;
 	}
 	out = wr_of(room + sizeof(q), most);
@@ -427,14 +429,15 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
 }
 
-/* The call's id is the number of its version, so the reply subject carries that to the next front. */
+/* Numbers a retained message, and makes that number the next call's id.  It is then part of the
+ * reply subject, from which the next front reads it after a hand-over. */
 static struct mqtt_overwrite
 new_version(struct mqtt_tenant *t, const struct mqtt_request *r)
 {
 	struct mqtt_version version = t->broker->env->retaining(t, mqtt_join(t, r->prefix, r->subject));
 
 	t->broker->last_call = version.number - 1;
-	if (t->broker->scratch.failed) /* its topic is unknown */
+	if (t->broker->scratch.failed) /* mqtt_join() has failed, so the topic is unknown */
 		version.number = 0;
 	return ((struct mqtt_overwrite){ .version = version });
 }
@@ -448,7 +451,8 @@ mqtt_send_retained(struct mqtt_tenant *t, const struct mqtt_request *r, const st
 	mqtt_send(t, r, &call);
 }
 
-/* Keeps the message's rank among those of the previous front, below all that follow. */
+/* Gives a retained message the number that it had in the previous front, which keeps its order.
+ * New messages get higher numbers. */
 static struct mqtt_overwrite
 inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str former_id)
 {
@@ -465,7 +469,8 @@ inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str 
 	return (o);
 }
 
-/* The reply subject keeps all but its number, since peers listen for those of saves.  A flight repeats its own acknowledgement. */
+/* Only the call id in the reply subject changes, since other servers recognise session saves by the
+ * rest.  A $JS.ACK gets no call: the delivery that it belongs to repeats it. */
 void
 mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r, bool is_retained)
 {
@@ -503,7 +508,8 @@ mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, struct 
 	call.repeatable = strcmp(operation, MQTT_PURGE) != 0 && call.take == NULL;
 	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
 	    domain.n > 0 ? "." : "", operation);
-	/* An empty body must not stand in: a purge without its filter removes everything. */
+	/* If the body could not be built, the call just times out: a purge without its filter would
+	 * remove everything. */
 	if (body.n > 0 && !t->broker->scratch.failed)
 		mqtt_send(t, &(struct mqtt_request){ .prefix = str_of(prefix), .subject = str_of(name),
 		    .payload = body }, &call);
@@ -527,7 +533,7 @@ message_in(const uint8_t *record, struct queued *q)
 	return (m);
 }
 
-/* mapper: the tenant whose mappings apply, which can lead to another domain; or NULL. */
+/* Tries to publish a queued request, with the subject mappings of `mapper` unless that is NULL. */
 static enum mqtt_outcome
 attempt(struct mqtt_broker *b, const uint8_t *record, struct mqtt_tenant *mapper)
 {
@@ -539,7 +545,7 @@ attempt(struct mqtt_broker *b, const uint8_t *record, struct mqtt_tenant *mapper
 	return (b->env->publish(b, q.account, &m, mono_before(b->now, q.deadline)));
 }
 
-/* Without memory the call times out. */
+/* Keeps a copy of the request, to send it after wait_ms.  Without memory the call times out. */
 static void
 keep(struct mqtt_call *call, const uint8_t *record, int64_t wait_ms)
 {
@@ -555,7 +561,8 @@ keep(struct mqtt_call *call, const uint8_t *record, int64_t wait_ms)
 		call->tenant->held++;
 }
 
-/* False: it is a retained message that a newer one has replaced, or that is kept until another is answered. */
+/* Whether the request may be sent now.  False for a retained message that a newer one has replaced,
+ * or that must wait for the reply to another on its topic. */
 static bool
 has_its_turn(struct mqtt_call *call, const uint8_t *record)
 {
@@ -581,7 +588,8 @@ attempt_call(struct mqtt_call *call, const uint8_t *record)
 	return (outcome);
 }
 
-/* This and the next two return false if the request has to wait. */
+/* Sends the request, and keeps a copy if it may need a retry.  Like the next two functions, it
+ * returns false if the queue has to wait for natsd-js. */
 static bool
 send_and_keep(struct mqtt_call *call, const uint8_t *record)
 {
@@ -591,7 +599,7 @@ send_and_keep(struct mqtt_call *call, const uint8_t *record)
 		return (true);
 	if ((outcome = attempt_call(call, record)) == MQTT_SENT && call->resendable) {
 		mqtt_resend_note(call->tenant->broker, &call->sent, record, record_size(record));
-		if (call->seq == 0) /* a message of QoS 2 has an id, and would not be stored again */
+		if (call->seq == 0) /* QoS 1 only: the stream would drop a QoS 2 duplicate */
 			mqtt_resend_rank(mqtt_call_device(call), &call->sent);
 	}
 	if (outcome == MQTT_REACHED_NOBODY)
@@ -641,7 +649,7 @@ on_leader_known(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_resend_take_info(call->tenant, r->json);
 }
 
-/* A device that has left may have sent newer messages on its next connection. */
+/* Nothing is resent for a client that has left: it may have reconnected and sent newer messages. */
 static void
 resend_if_due(struct mqtt_call *call)
 {
@@ -678,7 +686,7 @@ retry(struct mqtt_broker *b)
 	}
 }
 
-/* A delivery may queue further requests, which must not move the one in work. */
+/* Sending may queue further requests.  They go to a new buffer, so this one is not reallocated. */
 static void
 send_outbox(struct mqtt_broker *b)
 {
@@ -764,7 +772,7 @@ show(const uint8_t *record, mqtt_request_fn *fn, void *ctx)
 	    .headers = { m.body.p, m.hdr }, .payload = { m.body.p + m.hdr, m.body.n - m.hdr } });
 }
 
-/* The stores that wait for a stream leader are older than the outbox. */
+/* Messages that wait for a stream leader come first, since they are older than b->outbox. */
 void
 mqtt_requests_each(const struct mqtt_broker *b, mqtt_request_fn *fn, void *ctx)
 {

@@ -1,11 +1,12 @@
 /*
- * request - what MQTT publishes in the server's name: stores, acknowledgements, JetStream API calls.
+ * request - the messages that the MQTT code publishes in the server's name: messages for its
+ * streams, acknowledgements, and JetStream API requests.  A call is the wait for one reply.
  *
- * All of it goes through one queue, in order, and waits there while natsd-js restarts.  Replies are
- * queued too, so a callback never runs inside a delivery or inside the function that made the call.
+ * All go through one queue, in order, and wait there while natsd-js restarts.  Replies are queued
+ * too, so a callback never runs inside a delivery or inside the function that made the call.
  *
- * On a server with peers, JetStream may be without a leader.  Until js_api_timeout, a store that
- * reached nobody is then sent again, in order, and so is a repeatable call that got no reply.
+ * On a server with links, JetStream may be without a leader.  Until js_api_timeout, a message that
+ * reached no stream is then sent again, in order, and so is a repeatable call that got no reply.
  */
 #ifndef FRONT_MQTT_CORE_REQUEST_H
 #define FRONT_MQTT_CORE_REQUEST_H
@@ -36,67 +37,81 @@ struct mqtt_reply {
 	struct json_value json;
 };
 
-/* What happens with the reply.  The caller fills in the first part; the struct is copied. */
+/* Says how to handle the reply to a request.  The caller fills in the members before `tenant`; the
+ * struct is copied. */
 struct mqtt_call {
-	void (*done)(const struct mqtt_call *, const struct mqtt_reply *); /* may be NULL */
-	/* For a pull: gets each message inside its delivery, and returns true at the last.  May be NULL. */
+	/* called with the reply, or with an error after a timeout; may be NULL */
+	void (*done)(const struct mqtt_call *, const struct mqtt_reply *);
+	/* For a pull request: called at once for each message that arrives, and returns true for
+	 * the last.  May be NULL. */
 	bool (*take)(const struct mqtt_call *, const struct msg *);
-	struct mqtt_session *session; /* its next step waits for this call; may be NULL */
-	uint64_t device;	      /* its number, or 0; closed if the call cannot be made */
-	uint64_t tag, seq;	      /* for `done` */
-	struct mqtt_context *context; /* likewise; the call holds a reference.  May be NULL */
+	struct mqtt_session *session; /* the session that waits for this call; may be NULL */
+	/* mqtt_device.number, or 0; that client is closed if the call cannot be made */
+	uint64_t device;
+	uint64_t tag, seq;	      /* the caller's own values, for `done` */
+	/* data for `done`; the call holds a reference.  May be NULL */
+	struct mqtt_context *context;
 	bool unparsed;	 /* `done` does not look into a successful reply */
 	bool confirms;	 /* an empty reply means success */
-	bool saves;	 /* it saves `session`, which other servers learn from the reply */
+	bool saves;	 /* the request saves `session`; other servers learn that from the reply */
 	bool repeatable; /* it does no harm if executed twice; mqtt_api sets this */
-	bool resendable; /* a store in $MQTT_msgs that may be executed twice after a change of leader (resend.h) */
-	bool delayed;	 /* with peers, it is sent a moment later */
-	bool brief;	 /* mqtt_wait: only until the queue has been looked at, 50 ms at most */
+	/* a publish to $MQTT_msgs that may be sent again after a change of leader (resend.h) */
+	bool resendable;
+	bool delayed;	 /* on a server with links, the request is sent only after DELAY_MS */
+	bool brief;	 /* for mqtt_wait: end at the next round of retries, within 50 ms */
 	bool background; /* a shutdown does not wait for it */
-	bool resumable; /* a hand-over does not, since the next broker makes it again if need be */
+	bool resumable; /* a hand-over does not wait for it; the next front repeats it if needed */
 
 	struct mqtt_tenant *tenant;
 	uint64_t id;
 	struct mono deadline, retry_at;
 	struct mqtt_overwrite overwrite;
-	uint8_t *kept; /* the request, if it may be sent again */
-	struct mqtt_sent sent; /* of a resendable call */
+	uint8_t *kept; /* a copy of the request, if it may be sent again */
+	struct mqtt_sent sent; /* if `resendable`: the copy that was sent, and when */
 	TAILQ_ENTRY(mqtt_call) link;
 };
 
 struct mqtt_request {
-	struct str prefix, subject; /* joined */
-	struct str reply;	    /* only without a call */
+	struct str prefix, subject; /* concatenated, they are the message's subject */
+	/* the reply subject; used only if there is no struct mqtt_call */
+	struct str reply;
 	struct str headers, payload;
 };
 
-/* mqtt_send - call NULL: no reply is wanted. */
+/* mqtt_send - queues a request.  The call is NULL if no reply is wanted. */
 void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
-/* mqtt_send_retained - a store in $MQTT_rmsgs.  It succeeds with an empty reply if a newer one has replaced it. */
+/* mqtt_send_retained - queues a retained message for the stream $MQTT_rmsgs.  If a newer one
+ * replaces it before it is sent, the call succeeds with an empty reply. */
 void mqtt_send_retained(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
-/* mqtt_send_inherited - one that mqtt_requests_each() has shown in the previous front.  If it had a call, it gets one
- * whose reply leads nowhere, and so goes on waiting for a stream leader. */
+/*
+ * mqtt_send_inherited - queues a request that the previous front had not sent yet.  If it expected
+ * a reply, it gets a call without a callback, so that it is still retried until the stream has a
+ * leader.
+ */
 void mqtt_send_inherited(struct mqtt_tenant *, const struct mqtt_request *, bool is_retained);
 
-/* mqtt_post - without a reply, in any account. */
+/* mqtt_post - queues a message that expects no reply, in any account. */
 void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request *);
 
-/* mqtt_wake - from inside a delivery: the session proceeds after it. */
+/* mqtt_wake - makes the session take its next step when replies are next handled.  It may be called
+ * inside a delivery. */
 void mqtt_wake(struct mqtt_session *);
 
-/* mqtt_wait - a call without a request, which ends after js_api_timeout unless it is brief. */
+/* mqtt_wait - a timer: a call without a request, which ends after js_api_timeout, or sooner if
+ * `brief` is set. */
 void mqtt_wait(struct mqtt_tenant *, const struct mqtt_call *);
 
-/* mqtt_call_device - of call->device.  NULL: it is gone or closing. */
+/* mqtt_call_device - the client that call->device names.  NULL: it is gone or closing. */
 struct mqtt_device *mqtt_call_device(const struct mqtt_call *);
 
-/* mqtt_api - to "$JS.API.<operation><name>". */
+/* mqtt_api - queues a request to "$JS.API.<operation><name>", in the account's domain. */
 void mqtt_api(struct mqtt_tenant *, const char *operation, const char *name, struct str body,
     const struct mqtt_call *);
 
-/* mqtt_ask_domain - for mqtt_acks_domain(), unless JetStream has named it or is being asked. */
+/* mqtt_ask_domain - asks JetStream which domain holds the MQTT streams, for mqtt_acks_domain().
+ * Does nothing if that is known or being asked. */
 void mqtt_ask_domain(struct mqtt_tenant *);
 
 struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
@@ -104,10 +119,12 @@ struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
 	struct str subject, headers, payload;
 };
 
-/* mqtt_stored_of - in the scratch arena.  0; -1: the reply holds no message, or no memory. */
+/* mqtt_stored_of - decodes the message in a reply to STREAM.MSG.GET, into the broker's scratch
+ * arena.  Returns 0, or -1 if there is no message or no memory. */
 int mqtt_stored_of(const struct mqtt_tenant *, struct json_value reply, struct mqtt_stored *);
 
-/* mqtt_stored_json - its payload, if that is an object; else JSON_NULL.  *seq is set if there is a message. */
+/* mqtt_stored_json - the payload of the message in a reply to STREAM.MSG.GET, if it is a JSON
+ * object; else JSON_NULL.  *seq is set if there is a message. */
 struct json_value mqtt_stored_json(const struct mqtt_tenant *, struct json_value reply, uint64_t *seq);
 
 struct mqtt_delivery { /* what the reply subject of a consumer's message says */
@@ -115,21 +132,25 @@ struct mqtt_delivery { /* what the reply subject of a consumer's message says */
 	uint64_t attempt, seq, number;
 };
 
-/* mqtt_delivery_of - false: it is no acknowledgement subject. */
+/* mqtt_delivery_of - parses a $JS.ACK reply subject.  False: it is not one. */
 bool mqtt_delivery_of(struct str reply, struct mqtt_delivery *);
 
-/* mqtt_reply_arrived - for the tenant's inbox `replies`. */
+/* mqtt_reply_arrived - the callback of the subscription tenant->replies; queues the reply. */
 void mqtt_reply_arrived(void *tenant, const struct msg *);
 
-/* mqtt_requests_finish - the calls that have a reply or have timed out: `done`, then `finished`.
- * mqtt_requests_cancel - frees all calls without either.  core.h describes the other three. */
+/*
+ * mqtt_requests_finish - for each call that has a reply or has timed out, runs its `done` and then
+ * `finished`.
+ * mqtt_requests_cancel - frees all calls without running a callback.
+ * The other three serve mqtt_broker_flush, mqtt_broker_due and mqtt_broker_is_drained (core.h).
+ */
 void mqtt_requests_finish(struct mqtt_broker *, void (*finished)(const struct mqtt_call *));
 void mqtt_requests_cancel(struct mqtt_broker *);
 void mqtt_requests_flush(struct mqtt_broker *);
 struct mono mqtt_requests_due(const struct mqtt_broker *);
 bool mqtt_requests_are_drained(const struct mqtt_broker *);
 
-/* mqtt_requests_each - those that are queued, in order. */
+/* mqtt_requests_each - calls the function for each unsent request, oldest first. */
 typedef void mqtt_request_fn(void *ctx, const struct account *, const struct mqtt_request *);
 void mqtt_requests_each(const struct mqtt_broker *, mqtt_request_fn *, void *ctx);
 

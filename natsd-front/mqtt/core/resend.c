@@ -4,10 +4,11 @@
 
 #include <stdlib.h>
 
-#define COPIES_MAX (16u << 20) /* bytes, for one broker */
+#define COPIES_MAX (16u << 20) /* most bytes of copies that one worker keeps for resending */
 #define SILENCE_MS 1000
 #define ASK_EVERY_MS 500
-#define STALE_INTEREST_MS 250 /* after an election, for which a route may still lead to the former leader */
+/* for this long after an election, a route may still lead to the former leader */
+#define STALE_INTEREST_MS 250
 
 void
 mqtt_resend_note(struct mqtt_broker *b, struct mqtt_sent *sent, const uint8_t *record, size_t size)
@@ -46,7 +47,8 @@ mqtt_resend_settles(struct mqtt_device *d, struct mqtt_sent *sent, bool is_store
 	return (!sent->has_overtaken);
 }
 
-/* An earlier one has just been sent again, or has been answered after all. */
+/* Whether to send this message again to restore the client's order: an earlier one has just been
+ * resent, or the earlier ones that it overtook have now been answered. */
 static bool
 has_to_follow(const struct mqtt_device *d, const struct mqtt_sent *sent)
 {
@@ -80,7 +82,7 @@ mqtt_resend_done(const struct mqtt_broker *b, struct mqtt_device *d, struct mqtt
 		d->resent_at = b->now;
 }
 
-/* Both times are by the leader's clock, so only their difference counts. */
+/* "leader_since" and "ts" are by the leader's clock, so only their difference is used. */
 void
 mqtt_resend_take_info(struct mqtt_tenant *t, struct json_value info)
 {

@@ -44,7 +44,8 @@ mqtt_retain(struct mqtt_tenant *t, const char *prefix, const struct mqtt_message
 	return (0);
 }
 
-/* An empty message is a deletion, which is still there if it came from a source stream. */
+/* Deletes a retained message that is empty, expired or no longer permitted.  An empty one marks a
+ * deletion, and is still stored if it was copied from a source stream. */
 static void
 deliver_or_delete(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_retained_fn *take,
     struct mqtt_message m)
@@ -62,7 +63,7 @@ deliver_or_delete(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_re
 		take(p, &m, stored->seq);
 }
 
-/* The format of old releases of nats-server. */
+/* Reads a retained message in the JSON format of old releases of nats-server. */
 static void
 deliver_json(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_retained_fn *take)
 {
@@ -101,7 +102,8 @@ mqtt_retained_read(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_r
 		    .headers = has_properties ? stored->headers : STR(""), .user = user });
 }
 
-/* A nats-server among the peers has to see an empty record before it goes, to update its cache. */
+/* The deletion is delayed: a linked nats-server must first see the empty message that clears the
+ * topic, to update its cache. */
 void
 mqtt_retained_delete(struct mqtt_tenant *t, uint64_t seq)
 {
