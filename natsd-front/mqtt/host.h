@@ -1,6 +1,4 @@
-/*
- * host - the core (core/core.h) in a worker: what the files beside this one share.
- */
+/* host - runs the MQTT core (core/core.h) in a worker; shared by the files of this folder. */
 #ifndef FRONT_MQTT_HOST_H
 #define FRONT_MQTT_HOST_H
 
@@ -11,38 +9,43 @@
 
 struct mqtt_host {
 	struct mqtt_broker broker; /* its ctx is the worker */
-	struct id_table agents;	   /* by account number */
+	struct id_table agents;	   /* struct mqtt_agent, by account number */
 	struct mono started, discover_at; /* discover_at 0: no further search for stored sessions */
-	size_t queued_told; /* siblings.c, like the next */
+	size_t queued_told; /* the bytes that this worker has added to mqtt_siblings.queued */
 	bool retaining;	    /* a retained message may be among its queued requests */
 	bool stopped;
 };
 
-struct mqtt_agent { /* of an account that has had an MQTT client; the ctx of its tenant */
-	struct conn conn; /* first: holds the server's own subscriptions; it has no socket */
+/* The front's side of an account that uses MQTT on this worker; tenant->ctx points at it. */
+struct mqtt_agent {
+	/* must be first; has no socket, and holds the server's own subscriptions */
+	struct conn conn;
 	struct mqtt_tenant *tenant;
 
-	/* terms.c: the account's mappings, valid for that turn and those settings. */
+	/* A cache of the account's mappings (terms.c), valid in the turn at mapped_at and for the
+	 * settings mapped_with. */
 	struct account_settings limits;
 	struct claimed *claimed;
 	struct mono mapped_at;
 	const struct settings *mapped_with;
 
-	/* terms.c: configured users, or revocations in users_claimed, by mqtt_hash_key(). */
+	/* A cache, by mqtt_hash_key(), of the configured users or of the revocations in the JWT
+	 * users_claimed (terms.c). */
 	struct id_table users;
 	struct claimed *users_claimed;
 	bool has_users;
 };
 
 struct mqtt_client MEMBERS(
-	KEPT(struct mqtt_device device, mqtt_device) /* first */
+	KEPT(struct mqtt_device device, mqtt_device) /* must be first, for casts */
 	DERIVED(struct conn *conn)
 	KEPT(uint16_t keep_alive_s, mqtt_device.keep_alive_s)
-	TRANSIENT(bool flapping) /* it is closed when its timer fires */
-	TRANSIENT(bool delayed) /* it joins its session when its timer fires */
+	TRANSIENT(bool flapping) /* it reconnects too fast, and is closed when its timer fires */
+	TRANSIENT(bool delayed) /* its CONNECT is held back until its timer fires */
 );
 
-/* mqtt_enter - the worker's broker, ready for an input. */
+/* mqtt_enter - returns the worker's broker, with its time and options updated for a call into the
+ * core. */
 static inline struct mqtt_broker *
 mqtt_enter(struct worker *w)
 {
@@ -68,7 +71,8 @@ mqtt_conn(const struct mqtt_device *d)
 	return (((const struct mqtt_client *)d)->conn);
 }
 
-/* mqtt_put_record - for a struct mqtt_packer whose ctx is a struct image_out. */
+/* mqtt_put_record - writes a hand-over record; the callback of a struct mqtt_packer whose ctx is a
+ * struct image_out. */
 static inline void
 mqtt_put_record(void *out, enum image_type type, const void *fields)
 {

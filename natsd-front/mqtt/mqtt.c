@@ -14,7 +14,7 @@
 
 /* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
 #define DISCOVER_FIRST_MS 200
-#define DISCOVER_NS (300 * NS_PER_S) /* the longest interval */
+#define DISCOVER_NS (300 * NS_PER_S) /* the longest interval between two searches */
 
 int
 mqtt_start(struct worker *w)
@@ -66,7 +66,8 @@ mqtt_free(struct worker *w)
 
 /* ---- a turn ---- */
 
-/* The other workers only repeat a search after a failure of their own. */
+/* Worker 0 searches all accounts for stored sessions.  The others only look at accounts that they
+ * already serve, to repeat a scan after a failure of their own. */
 static void
 discover_in(struct account *account, void *worker)
 {
@@ -123,7 +124,7 @@ mqtt_next_turn(const struct worker *w)
 	return (due.ns == 0 || (own.ns != 0 && mono_before(own, due)) ? own : due);
 }
 
-/* ---- from the rest of the front ---- */
+/* ---- called by the rest of the front ---- */
 
 bool
 mqtt_imported(const struct delivery *origin, const struct delivery *arrival)

@@ -5,16 +5,18 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#define PATIENCE_NS (5 * NS_PER_S) /* with a broker whose queue never empties */
+/* longest wait of a SUBSCRIBE for the retained messages in another worker's queue */
+#define PATIENCE_NS (5 * NS_PER_S)
 
 struct mqtt_siblings {
 	uint8_t home_key[crypto_shorthash_KEYBYTES], topic_key[crypto_shorthash_KEYBYTES];
 	pthread_mutex_t lock;
-	struct id_table tallies;	 /* int64_t, none of them 0 */
-	struct id_table contests;	 /* core/overwrite.c; under the lock, like the tallies */
+	struct id_table tallies;	 /* the counters of env->tally, as int64_t; removed at 0 */
+	/* topics with waiting retained messages (core/overwrite.c); `lock` guards both tables */
+	struct id_table contests;
 	atomic_bool has_contests;
 	_Atomic uint64_t last_version;	 /* the number of the latest retained message */
-	_Atomic size_t queued;		 /* mqtt_queued_bytes() of all */
+	_Atomic size_t queued;		 /* sum of mqtt_queued_bytes() of all workers */
 	_Atomic int64_t unsent_since[]; /* by worker: when it queued its oldest retained message; 0: it has none */
 };
 
@@ -52,7 +54,7 @@ in_account(const struct mqtt_tenant *t, uint64_t key)
 	return (key ^ t->account->id * UINT64_C(0x9e3779b97f4a7c15));
 }
 
-/* ---- tallies ---- */
+/* ---- counters that the workers share ---- */
 
 static int64_t
 add(struct id_table *tallies, uint64_t key, int64_t delta)
@@ -84,9 +86,10 @@ mqtt_siblings_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
 	return (sum);
 }
 
-/* ---- homes ---- */
+/* ---- which worker has a session ---- */
 
-/* IDs with one name_hash() share a record, and so a home.  The key keeps clients from choosing theirs. */
+/* Client IDs with the same name_hash() share a stored record, so they must get the same worker.
+ * The secret key keeps clients from choosing their worker. */
 unsigned
 mqtt_home(const struct worker *w, struct str id)
 {
@@ -167,8 +170,9 @@ next_version(struct mqtt_siblings *all, const struct mqtt_tenant *t, struct str 
 }
 
 /*
- * A publisher notes its message and then matches it, and a subscriber subscribes and then reads the notes.
- * So the message finds the subscription, or the subscriber finds the note.
+ * A publisher sets unsent_since and then matches subscriptions; a subscriber subscribes and then
+ * reads unsent_since.  So either the retained message is delivered directly, or the subscriber
+ * waits until it has been sent to the stream.
  */
 struct mqtt_version
 mqtt_retaining(struct mqtt_tenant *t, struct str subject)
@@ -217,6 +221,7 @@ mqtt_follows_retained(struct mqtt_broker *b, struct mono *since)
 		if (i != w->index && unsent != 0 && unsent <= since->ns)
 			return (false);
 	}
-	w->stamp = atomic_fetch_add(&sh->stamps, 1) + 1; /* above those of the stores */
+	/* a new stamp makes natsd-js take our next requests after those retained messages */
+	w->stamp = atomic_fetch_add(&sh->stamps, 1) + 1;
 	return (true);
 }

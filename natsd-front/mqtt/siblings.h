@@ -1,6 +1,4 @@
-/*
- * siblings - what the brokers of one server share: shared->mqtt_siblings.  Any worker.
- */
+/* siblings - the MQTT state that all workers share, in shared->mqtt_siblings.  Any worker. */
 #ifndef FRONT_MQTT_SIBLINGS_H
 #define FRONT_MQTT_SIBLINGS_H
 
@@ -12,14 +10,16 @@ void mqtt_siblings_free(struct mqtt_siblings *);	    /* NULL is fine */
 /* mqtt_home - the worker that has the session of this client ID, in every account. */
 unsigned mqtt_home(const struct worker *, struct str id);
 
-/* The key of that choice passes to the next front, which sets it before its workers run.  0; -1: its length is wrong. */
+/* These get and set the hash key of mqtt_home().  The next front sets it before its workers run, so
+ * that sessions keep their workers.  Setting returns 0, or -1 for a wrong length. */
 struct str mqtt_home_key(const struct mqtt_siblings *);
 int mqtt_set_home_key(struct mqtt_siblings *, struct str);
 
-/* mqtt_siblings_update - after mqtt_broker_flush(): tells them what is still queued, and learns the same. */
+/* mqtt_siblings_update - tells the other workers what this one still has queued for JetStream, and
+ * reads their total.  Call it after mqtt_broker_flush(). */
 void mqtt_siblings_update(struct worker *);
 
-/* For struct mqtt_env. */
+/* Callbacks for struct mqtt_env; core/env.h describes them. */
 int64_t mqtt_siblings_tally(const struct mqtt_tenant *, uint64_t key, int64_t delta);
 bool mqtt_is_home(const struct mqtt_broker *, struct str id);
 int mqtt_pass_review(struct mqtt_tenant *, const char *id);
