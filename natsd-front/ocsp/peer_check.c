@@ -15,15 +15,15 @@
 #include "natsd-front/worker/worker.h"
 
 struct check {
-	struct helper_job job; /* first */
+	struct helper_job job; /* must be first, for casts */
 	LIST_ENTRY(check) link;
 	struct peer_checks *all;
 	struct tls_handshake *hs;
-	int depth; /* of the certificate being checked */
+	int depth; /* position in the chain of the certificate being checked; 0: the peer's own */
 	uint8_t fingerprint[TLS_HASH_BYTES];
-	bool was_revoked; /* by an answer that has expired */
+	bool was_revoked; /* an expired response in the cache says that it is revoked */
 	struct ocsp_query *query;
-	const char *reason; /* why that certificate is invalid; NULL: none is */
+	const char *reason; /* why the certificate at `depth` is invalid; NULL: no fault so far */
 };
 
 struct peer_checks {
@@ -137,7 +137,7 @@ on_drop(struct helper_job *job)
 	free(k);
 }
 
-/* ---- one chain ---- */
+/* ---- checking one certificate chain ---- */
 
 static bool
 is_excused(const struct check *k, const struct ocsp_result *r)
@@ -148,7 +148,8 @@ is_excused(const struct check *k, const struct ocsp_result *r)
 	return (o->warn_only || (!is_revoked && (k->hs->is_past || (!r->reached && o->allow_unreachable))));
 }
 
-/* Either moves on to the next certificate, or sets the reason. */
+/* Applies an OCSP result: moves on to the next certificate, or rejects the chain by setting
+ * k->reason. */
 static void
 judge(struct check *k, const struct ocsp_result *r)
 {
@@ -173,7 +174,8 @@ judge(struct check *k, const struct ocsp_result *r)
 
 static void on_result(void *, const struct ocsp_result *);
 
-/* A responder that natsd cannot ask at all does not count as merely unreachable. */
+/* If no query can even be started, `reached` is set, so that allow_unreachable does not excuse the
+ * failure. */
 static void
 check_certificate(struct check *k)
 {
@@ -235,7 +237,7 @@ peer_check(struct peer_checks *all, struct tls_handshake *hs)
 		proceed(k);
 }
 
-/* ---- all of them ---- */
+/* ---- the set of all checks ---- */
 
 struct peer_checks *
 peer_checks_new(const struct ocsp_network *net, struct ocsp_cache *cache)

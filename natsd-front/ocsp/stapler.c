@@ -14,7 +14,8 @@
 #include "natsd-front/ocsp/stapler.h"
 #include "natsd-front/tls/context.h"
 
-#define TIMEOUT_NS (5 * NS_PER_S) /* of one attempt; the supervisor waits for the start */
+/* for one OCSP request; short, since the supervisor waits for the front to start */
+#define TIMEOUT_NS (5 * NS_PER_S)
 #define RETRY_S 120
 #define RENEW_MIN_MS 500
 #define DAY_S 86400
@@ -24,15 +25,17 @@ struct staple {
 	struct staple *next;
 	struct stapler *stapler;
 	struct tls_context *context;
-	size_t index; /* of the certificate in it */
+	size_t index; /* position of the certificate in `context` */
 	const char *file;
-	X509 *cert, *issuer; /* the latter is ours */
+	X509 *cert, *issuer; /* `issuer` is owned, `cert` is borrowed */
 	struct ocsp_answer answer;
-	struct buf der; /* empty: none yet */
+	struct buf der; /* the OCSP response; empty: none yet */
 	struct event *timer;
 	struct ocsp_query *query;
-	bool only_dials; /* of a gateway entry: the server runs without it */
-	bool has_failed; /* an attempt to get it */
+	/* the certificate is only for dialling a gateway, so the server can run without its
+	 * staple */
+	bool only_dials;
+	bool has_failed; /* an attempt to fetch the response has failed */
 };
 
 struct stapler {
@@ -44,7 +47,7 @@ struct stapler {
 	struct err failure;
 };
 
-/* ---- which certificates ---- */
+/* ---- examining the certificates ---- */
 
 void
 stapler_warn(const struct settings *s)
@@ -92,7 +95,8 @@ on_report(evutil_socket_t fd, short what, void *arg)
 	all->setup.ready(all->setup.ctx, failed ? failure.text : NULL);
 }
 
-/* Returns in how many nanoseconds. */
+/* Schedules the next request at half of the response's remaining validity, but within most_s
+ * seconds.  Returns the delay in nanoseconds. */
 static int64_t
 renew_later(struct staple *s, int64_t most_s)
 {
@@ -196,7 +200,7 @@ on_timer(evutil_socket_t fd, short what, void *arg)
 		fail(s, "no available ocsp servers");
 }
 
-/* A good response from before the start or the reload serves as long as it is current. */
+/* Uses the cached response if it is good and still valid; otherwise requests a new one. */
 static void
 begin(struct staple *s)
 {
@@ -211,7 +215,7 @@ begin(struct staple *s)
 		event_active(s->timer, EV_TIMEOUT, 0);
 }
 
-/* ---- all of them ---- */
+/* ---- all certificates ---- */
 
 static int
 add_context(struct stapler *all, struct tls_context *context, const struct tls_options *tls, bool only_dials, struct err *e)

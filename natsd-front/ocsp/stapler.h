@@ -13,21 +13,25 @@ struct stapler;
 struct stapler_setup {
 	struct ocsp_network net;
 	struct ocsp_cache *cache;
-	/* Once, from the event loop: every listener's certificate has its staple, or `failure` says why one has
-	 * not.  It may free the stapler, which otherwise keeps trying. */
+	/*
+	 * Called once, from the event loop, when every listener's certificate has its staple or
+	 * `failure` says why one has not.  It may free the stapler, which otherwise keeps trying.
+	 */
 	void (*ready)(void *ctx, const char *failure);
-	void (*revoked)(void *ctx); /* later, in the modes `must` and `always` */
+	/* Called if a certificate's status is not good while the server is running, in the OCSP
+	 * modes `must` and `always`. */
+	void (*revoked)(void *ctx);
 	void *ctx;
-	/* The server is running already.  So a staple that cannot be had is logged like one that cannot be
-	 * renewed, and `ready` reports no failure. */
+	/* This front replaces an earlier one of a running server.  A failure to get the first
+	 * staple is then only logged, and not passed to `ready`. */
 	bool is_successor;
 };
 
-/* stapler_new - the settings must outlive it.  NULL: the reason. */
+/* stapler_new - the settings must outlive the stapler.  NULL: failed, see the err. */
 struct stapler *stapler_new(const struct stapler_setup *, const struct settings *, struct err *);
 void stapler_free(struct stapler *); /* NULL is fine */
 
-/* stapler_warn - of must-staple certificates while stapling is turned off. */
+/* stapler_warn - logs a warning for each must-staple certificate if stapling is turned off. */
 void stapler_warn(const struct settings *);
 
 #endif
