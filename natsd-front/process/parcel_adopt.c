@@ -1,6 +1,7 @@
 /*
- * The successor's first act: it builds the connections of a parcel, on the main thread and before any other runs.
- * Control messages that come meanwhile are obeyed as usual; what they mean for a worker waits in its ring.
+ * The new front's side of a hand-over: it rebuilds the connections from the parcel, which is the
+ * old front's saved state and sockets.  This runs on the main thread before any other starts.
+ * Control messages are handled as usual meanwhile; what they send to a worker waits in its ring.
  */
 #include "config.h"
 
@@ -25,13 +26,14 @@
 struct adoption {
 	struct front *front;
 	struct unpack unpack;
-	struct ctl_msg sockets; /* the last SOCKETS */
-	int used;		/* of its descriptors */
-	uint32_t taken;		/* in all */
-	struct mono report_at;	/* that the work goes on */
+	struct ctl_msg sockets; /* the last CTL_SOCKETS message */
+	int used;		/* descriptors already taken from `sockets` */
+	uint32_t taken;		/* sockets taken from all messages */
+	struct mono report_at;	/* when to report progress to the supervisor again */
 };
 
-/* The kept clients go with the server if that stops now. */
+/* Handles control messages until one of this type arrives.  At CTL_STOP the process exits at once:
+ * the server is stopping, so the handed-over connections end too. */
 static int
 await(struct front *f, enum ctl_type type, struct ctl_msg *m, struct err *e)
 {
@@ -57,7 +59,7 @@ union address {
 static bool
 get_address(int (*get)(int, struct sockaddr *, socklen_t *), int fd, union address *a)
 {
-	socklen_t n = sizeof(*a) - 1; /* a path stays terminated */
+	socklen_t n = sizeof(*a) - 1; /* keeps a Unix socket's path NUL-terminated */
 
 	memset(a, 0, sizeof(*a));
 	return (get(fd, &a->any, &n) == 0);
@@ -109,7 +111,11 @@ was_dialled(const struct front *f, const struct local_adopt *a)
 	return (a->family == AF_INET || a->family == AF_INET6);
 }
 
-/* A TCP socket that was reset has no addresses, and can only yield the rest of its input. */
+/*
+ * Checks that the socket is a connection of listener `id` (LISTENER_COUNT: an outgoing one), and
+ * notes its peer.  A TCP socket that was reset has no peer address; it passes, since it can only
+ * yield the rest of its input.
+ */
 static bool
 examine(const struct front *f, enum listener_id id, struct local_adopt *a)
 {
@@ -149,7 +155,7 @@ take_socket(void *ctx, enum listener_id id, struct local_adopt *a, struct err *e
 	return (0);
 }
 
-/* ---- the image ---- */
+/* ---- reading the old front's saved state ---- */
 
 static bool
 workers_have_heard_all(const struct front *f)
@@ -175,7 +181,8 @@ put_accounts_in_service(struct front *f)
 	} while (!workers_have_heard_all(f));
 }
 
-/* The supervisor's deadline then begins anew: the previous executable would only repeat this work. */
+/* The PONG renews the supervisor's deadline for this start.  A timeout would gain nothing: the
+ * previous executable, which is tried next, would have the same work to do. */
 static void
 report_progress(struct adoption *ad)
 {
@@ -224,9 +231,10 @@ read_image(struct adoption *ad, struct err *e)
 	return (rc);
 }
 
-/* ---- the roles ---- */
+/* ---- natsd-js and natsd-raft ---- */
 
-/* Rings that come later are fresh ones, and go to the workers as usual. */
+/* Moves the rings that the old front used to `aside`.  Rings that arrive later are new ones, and go
+ * to the workers as usual. */
 static void
 set_rings_aside(struct front *f, struct local_peer_rings (*aside)[PEER_COUNT])
 {
@@ -236,7 +244,8 @@ set_rings_aside(struct front *f, struct local_peer_rings (*aside)[PEER_COUNT])
 	}
 }
 
-/* The old front may have ended between changing an account's limits and saying so. */
+/* Has natsd-js read the account's limits again: the old front may have ended between changing them
+ * and notifying natsd-js. */
 static void
 repeat_account(struct account *a, void *worker)
 {

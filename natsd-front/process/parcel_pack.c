@@ -1,4 +1,5 @@
-/* The old front's last act: its image into the parcel's memory, and its sockets to the supervisor. */
+/* The old front's last step in a hand-over: it writes its state into shared memory, and sends its
+ * sockets to the supervisor. */
 #include "config.h"
 
 #include <sys/param.h>
@@ -41,7 +42,8 @@ write_image(struct front *f, struct pack_sockets *sockets, struct err *e)
 	return (image_out_end(&out, e));
 }
 
-/* A message that had to be kept would need a second descriptor for each of its sockets. */
+/* Waits until the control socket can take a message.  Queueing one instead would need a duplicate
+ * descriptor for each socket in it. */
 static int
 await_room(struct ctl *ctl, struct err *e)
 {
@@ -56,7 +58,8 @@ await_room(struct ctl *ctl, struct err *e)
 	return (0);
 }
 
-/* Other messages no longer concern this front: the supervisor tells its successor what that needs. */
+/* Waits for CTL_TAKEN.  Other messages are dropped, since the supervisor tells the next front all
+ * that it needs. */
 static int
 await_taken(struct front *f, struct err *e)
 {
@@ -70,7 +73,8 @@ await_taken(struct front *f, struct err *e)
 	return (0);
 }
 
-/* An earlier supervisor does not answer, so only the kernel's refusals slow this down. */
+/* At most CTL_SOCKETS_WINDOW messages are unanswered.  A supervisor before version 4 sends no
+ * CTL_TAKEN, so then only the kernel limits the pace. */
 static int
 send_sockets(struct front *f, const struct pack_sockets *sockets, struct err *e)
 {

@@ -10,10 +10,12 @@
 #include "natsd-front/monitor/status.h"
 #include "natsd-front/process/front.h"
 
-#define ROUND_MS 100 /* between two rounds of closing */
+#define ROUND_MS 100 /* connections that cannot be kept are closed in rounds, this far apart */
 #define ROUND_CLOSES (CTL_CLOSES_PER_SECOND * ROUND_MS / 1000)
-#define REQUESTS_BEFORE_MS 1000 /* for the server's own answers, while clients are served */
-#define REQUESTS_PAUSED_MS 3000 /* for those that remain, in the pause */
+/* longest wait for the answers to open system requests, while clients are still served */
+#define REQUESTS_BEFORE_MS 1000
+/* longest wait for the remaining system requests, once connections are paused */
+#define REQUESTS_PAUSED_MS 3000
 
 static void next_step(struct front *);
 
@@ -25,9 +27,9 @@ tell_step(struct front *f, enum retire_step step, uint32_t quota)
 	front_tell_all(f, LOCAL_RETIRE, &m, sizeof(m));
 }
 
-/* ---- the count ---- */
+/* ---- counting the connections that can be kept ---- */
 
-/* The workers get the question behind every socket that was accepted. */
+/* The request follows all accepted sockets in each worker's ring, so the count misses none. */
 static void
 begin_count(struct front *f)
 {
@@ -56,7 +58,11 @@ retire_asked(struct front *f, struct ctl_msg *m)
 		begin_count(f);
 }
 
-/* The reasons travel as text, so that a new one needs no new supervisor.  The log has them under any supervisor. */
+/*
+ * Sends the count to the supervisor.  The reasons why connections cannot be kept go as text, so
+ * that a new reason needs no new supervisor.  They are also logged, since an old supervisor does
+ * not get them.
+ */
 static void
 send_count(const struct front *f)
 {
@@ -73,7 +79,8 @@ send_count(const struct front *f)
 	buf_free(&text);
 }
 
-/* Each RETIRE gets a count of its own.  Nothing is accepted or dialled any more, so the last one stays true. */
+/* Adds one worker's count.  Each RETIRE message is answered with a new total.  The last total stays
+ * valid, since no connection is accepted or dialled any more. */
 void
 retire_counted(struct front *f, const struct local_counted *counted)
 {
@@ -92,8 +99,10 @@ retire_counted(struct front *f, const struct local_counted *counted)
 	sum->image_bytes += part->image_bytes;
 	if (--f->retire.busy > 0)
 		return;
-	sum->opening += f->shared->moves_begun - f->retire.moves_ended; /* both workers may have missed such a connection */
-	if (sum->keepable_links > sum->links) /* below zero, by a route that was registered during the count */
+	/* a connection that changed its worker during the count may have been missed by both */
+	sum->opening += f->shared->moves_begun - f->retire.moves_ended;
+	/* the sum has wrapped below zero, because a route was registered during the count */
+	if (sum->keepable_links > sum->links)
 		sum->keepable_links = 0;
 	sum->image_bytes += parcel_bytes(f);
 	send_count(f);
@@ -110,7 +119,11 @@ is_within(struct mono since, int64_t ms)
 	return (mono_before(mono_now(), mono_add_ms(since, ms)));
 }
 
-/* Pages need the workers and this thread, and are finished before the last clients are closed or paused. */
+/*
+ * Whether the next step must wait: for the next round of closing, or for open monitoring and system
+ * requests.  Those need the workers and this thread, so they are finished before the last clients
+ * are closed or paused.
+ */
 static bool
 has_to_wait(const struct front *f)
 {
@@ -145,7 +158,7 @@ looks_again(struct front *f)
 	return (f->retire.look != NULL && event_add(f->retire.look, &soon) == 0);
 }
 
-/* ---- the steps ---- */
+/* ---- the steps of a hand-over ---- */
 
 static void
 begin_step(struct front *f, enum retire_step step, uint32_t quota)
@@ -161,7 +174,8 @@ begin_step(struct front *f, enum retire_step step, uint32_t quota)
 	tell_step(f, step, quota);
 }
 
-/* The pace counts from the commit, so a slow round makes the next one larger. */
+/* Starts a round of closing the connections that are not kept.  The quota follows from the time
+ * since retire_begin(), so a slow round makes the next one larger. */
 static void
 begin_round(struct front *f)
 {
@@ -201,7 +215,8 @@ next_step(struct front *f)
 		begin_step(f, (enum retire_step)(r->step + 1), 0);
 }
 
-/* A base for connection ids also tells the successor that it is not the server's first front. */
+/* The highest connection id is sent even if no client has connected: from a value above 0 the next
+ * front also learns that it is not the server's first. */
 void
 retire_begin(struct front *f)
 {
