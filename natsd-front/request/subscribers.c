@@ -21,9 +21,9 @@
 #define COUNTS_MAX 1024u
 #define QUEUE_MAX 4096u
 
-/* ---- on this server ---- */
+/* ---- counting subscribers on this server ---- */
 
-struct counting { /* "subject" or "subject queue" */
+struct counting { /* the subject and optional queue of a request, and the matches so far */
 	struct str subject, queue;
 	uint64_t n;
 };
@@ -57,7 +57,8 @@ account_named(const struct request *rq, struct str name)
 	return (name.n != 0 ? accounts_find(&press_source(rq->press)->shared->accounts, name) : NULL);
 }
 
-/* An imported request is about the importer.  NULL: it names no account that we know. */
+/* The account that the request is about: the requester's, if it came through an import.  NULL: that
+ * account is unknown. */
 static struct account *
 account_of(const struct request *rq)
 {
@@ -94,13 +95,13 @@ fill_nsubs(struct page_call *call, const struct request *rq, const struct reques
 	return (count_into(call, a != NULL && a->conns != 0 && n != SIZE_MAX ? a : NULL, c));
 }
 
-/* ---- on the others ---- */
+/* ---- asking the other servers ---- */
 
 struct count {
 	struct event due;
 	struct worker *w;
 	uint64_t number, sum;
-	uint32_t awaited; /* replies */
+	uint32_t awaited; /* replies that are still missing */
 	size_t reply_n;
 	char reply[];
 };
