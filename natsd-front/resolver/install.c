@@ -1,7 +1,7 @@
 /*
- * Putting claims into effect.  The account points at the new ones at once.  Then every worker
- * reviews its connections, and natsd-js reads the limits from the account table; the entry is busy
- * until all have reported.
+ * Puts an account's new JWT into effect.  The account points at the new claims at once.  Then every
+ * worker checks its connections against them, and natsd-js reads the limits from the account table.
+ * The resolver's entry is busy until all have reported back.
  */
 #include "config.h"
 
@@ -11,15 +11,16 @@
 #include "natsd-front/request/request.h"
 #include "natsd-front/resolver/resolver_priv.h"
 
-#define JS_WAIT_MS 1500 /* less than clients wait for their login */
+#define JS_WAIT_MS 1500 /* longest wait for natsd-js; less than clients wait for their login */
 
 struct promised {
 	const struct accounts *all;
 	const struct account *except;
-	int64_t memory_left, store_left; /* negative once they are exceeded */
+	/* bytes: INT64_MAX minus the accounts' limits so far; negative if their sum is larger */
+	int64_t memory_left, store_left;
 };
 
-/* It stops below 0, so that no sum overflows. */
+/* Subtracts a limit, unless *left is already negative, so that it cannot overflow. */
 static void
 take_from(int64_t *left, int64_t limit)
 {
@@ -46,8 +47,8 @@ promise_to_other(struct account *a, void *arg)
 		promise(p, &js);
 }
 
-/* A single server promises its accounts no more than it is configured to have.  An account may always
- * keep or lower what it was promised.  NULL: they fit. */
+/* Without a cluster, the JetStream limits of all accounts together must not exceed the server's.
+ * An account may always keep or lower its limits.  Returns the error, or NULL if `wanted` fits. */
 static const char *
 shortage(const struct entry *e, const struct access_jetstream *wanted)
 {
@@ -74,8 +75,8 @@ shortage(const struct entry *e, const struct access_jetstream *wanted)
 	return (NULL);
 }
 
-/* The account keeps its former limits.  Without any, nobody answers its JetStream requests, unless
- * it has stored streams: those are always served. */
+/* For JetStream limits that exceed the server's: the account keeps its former ones.  If it had none
+ * it gets no JetStream, unless it has stored streams, which are always served. */
 static void
 refuse_limits(struct entry *e, struct access_jetstream *limits, const char *why)
 {
@@ -138,14 +139,14 @@ install(struct entry *e, struct claimed *c, struct err *err)
 void
 uninstall(struct entry *e)
 {
-	(void)updates_note(e, STR_NONE, NULL); /* a shorter log always fits */
+	(void)updates_note(e, STR_NONE, NULL); /* cannot fail, since it only removes an entry */
 	if (entry_claimed(e) != NULL)
 		replace(e, NULL);
 }
 
 /*
- * An expired JWT admits no login.  It can replace another one, and it lets JetStream keep the
- * account's streams and replicas running, as they were when the JWT expired.
+ * Whether `next` may become the account's JWT.  An expired one admits no login, but is accepted if
+ * it replaces another or if the account has streams, which JetStream then keeps running.
  */
 static int
 check_successor(const struct entry *e, const struct jwt *next, struct err *err)
@@ -192,7 +193,8 @@ install_stored(struct entry *e)
 		log_warn("Account [%s]: the stored JWT is not used: %s", e->name, why.text);
 }
 
-/* The oldest connections stay.  Overlapping reviews report a connection more than once. */
+/* Closes the newest connections above the account's limit.  e->cids may list a connection more than
+ * once, if updates of the JWT overlapped. */
 static void
 trim_connections(struct entry *e)
 {
@@ -211,7 +213,8 @@ trim_connections(struct entry *e)
 	buf_free(&e->cids);
 }
 
-/* The JWT may have been installed before natsd-js had opened its store. */
+/* natsd-js has found streams of this account.  Its limits may have been refused before that was
+ * known, and are then applied again. */
 static void
 want_for_jetstream(struct resolver *r, struct str name)
 {

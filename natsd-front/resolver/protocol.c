@@ -7,14 +7,14 @@
 #include "natsd-front/base/server_info.h"
 #include "natsd-front/resolver/resolver_priv.h"
 
-/* A delete request, worked off one account after the other.  It stands in for the errand. */
+/* A request to delete accounts, which are handled one after the other. */
 struct deletion {
-	struct errand proxy; /* first */
+	struct errand proxy; /* must be first; passed to keeper_ask() in place of `errand` */
 	struct errand *errand;
 	struct arena arena;
 	struct strs accounts;
 	size_t next, failed;
-	struct err why; /* of the last failure */
+	struct err why; /* the reason for the last failure */
 };
 
 static void
@@ -244,7 +244,8 @@ write_list(const struct resolver *r, struct errand *errand)
 	end_reply(errand, &j, r->o);
 }
 
-/* An empty message ends it, unless some part is missing. */
+/* Replies with all stored JWTs and deletions, unless the requester's hash shows that it has the
+ * same JWTs.  The empty message that marks the end is left out if the list is incomplete. */
 static void
 write_pack(const struct resolver *r, struct errand *errand)
 {
@@ -264,7 +265,8 @@ write_pack(const struct resolver *r, struct errand *errand)
 		(void)buf_add(&errand->replies, "\n", 1);
 }
 
-/* "account|JWT", or "-account|delete request", which the keeper verifies. */
+/* Merges a line of another server's PACK reply: "account|JWT", or "-account|delete request".  The
+ * keeper verifies a delete request. */
 static void
 merge_line(struct resolver *r, struct str token)
 {

@@ -146,7 +146,7 @@ resolver_errand(struct resolver *r, struct errand *errand)
 	r->held_end = &errand->job.next;
 }
 
-/* ---- at least once a second ---- */
+/* ---- periodic work, at least once a second ---- */
 
 static void
 warn_of_operators(struct resolver *r)
@@ -193,7 +193,8 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 
 /* ---- start, reload, end ---- */
 
-/* The system account, and those that were in service under an earlier front. */
+/* Asks for the JWT of an account that exists already: the system account, or one that was in use
+ * before a reload or under an earlier front. */
 static void
 want_known(struct account *a, void *resolver)
 {
@@ -204,7 +205,8 @@ want_known(struct account *a, void *resolver)
 	if (e == NULL)
 		return;
 	e->has_streams |= account_table_limits(r->setup.shared->accounts.table, a->id, &limits) && limits.enabled;
-	link_again(e); /* a reload may have changed whom the operators trust */
+	/* resolves its imports again, since a reload may have changed which accounts are trusted */
+	link_again(e);
 }
 
 void
@@ -257,7 +259,8 @@ resolver_new(const struct resolver_setup *setup, const struct settings *s, struc
 	err_set(e, "no memory for the account resolver");
 	if (r == NULL)
 		return (NULL);
-	if (ms > 0 && ms < 1000) /* twice an interval, since a tick may come early */
+	/* tick about twice per interval, since a single tick may come too early */
+	if (ms > 0 && ms < 1000)
 		tick = (struct timeval){ .tv_usec = ms * 505 };
 	r->setup = *setup;
 	r->held_end = &r->held;

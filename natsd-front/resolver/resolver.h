@@ -21,36 +21,40 @@ struct resolver_setup {
 	struct event_base *base;
 	struct lookup_link *http; /* for the URL resolver */
 	struct shared *shared;
-	struct update_log *updates; /* CTL_STORE_UPDATES, mapped; NULL with a directory */
-	const struct local_peer_state *js; /* as the main thread knows it */
+	struct update_log *updates; /* from resolver_map_updates(); NULL with a JWT directory */
+	const struct local_peer_state *js; /* the main thread's view of natsd-js's state */
 	bool restarted; /* an earlier front has served clients: an unreachable URL is not fatal */
 	void (*tell_workers)(void *ctx, enum local_type, const void *, uint32_t n);
-	void (*ready)(void *ctx); /* the stored JWTs are read; again after a reload */
+	void (*ready)(void *ctx); /* called when the stored JWTs are read, also after a reload */
 	void *ctx;
 };
 
-/* resolver_map_updates - the memory of CTL_STORE_UPDATES, for the life of the process.  NULL: the reason. */
+/* resolver_map_updates - maps, until the process ends, the shared memory in which updated JWTs
+ * outlive the front (CTL_STORE_UPDATES).  NULL: failed, see the err. */
 struct update_log *resolver_map_updates(int fd, struct err *);
 
-/* resolver_new - it begins to work with the event loop.  NULL: the reason. */
+/* resolver_new - the resolver starts its work when the event loop runs.  NULL: failed, see the
+ * err. */
 struct resolver *resolver_new(const struct resolver_setup *, const struct settings *, struct err *);
 void resolver_free(struct resolver *); /* after the workers have ended; NULL is fine */
 
-/* resolver_reload - the workers have been told these settings. */
+/* resolver_reload - switches to new settings; call it after they were sent to the workers. */
 void resolver_reload(struct resolver *, const struct settings *);
 
 /* resolver_keeper - a socket to a new keeper process; takes it over. */
 void resolver_keeper(struct resolver *, int fd);
 
-/* What workers send: LOCAL_ERRAND, and the records with a struct local_account. */
+/* These handle messages from the workers: a request to the resolver (LOCAL_ERRAND), and a report on
+ * an account. */
 void resolver_errand(struct resolver *, struct errand *);
 void resolver_report(struct resolver *, enum local_type, const struct local_account *);
 
 /*
- * For an image, which has the JWTs in service, so that no store is read during the pause.  They are verified like
- * any other, and compared with the store or fetched again once the event loop runs.
- * resolver_unpack - one that is not valid is logged and left out.  resolver_link_unpacked - after the last one.
- * Both send records to the workers, which must be handled before a client is.
+ * A hand-over carries the JWTs in use, so that no directory or URL is read while clients wait.  The
+ * new front verifies them, and compares them with their source once its event loop runs.
+ * resolver_unpack - installs one JWT; an invalid one is logged and left out.
+ * resolver_link_unpacked - resolves the imports, after the last JWT.
+ * Both send messages to the workers, which must handle them before any client is restored.
  */
 void resolver_pack(const struct resolver *, struct image_out *);
 void resolver_unpack(struct resolver *, const struct image_account *);

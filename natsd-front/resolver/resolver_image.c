@@ -1,4 +1,4 @@
-/* The account JWTs in service, for the next front. */
+/* Saves the account JWTs in use for the next front, and restores them there. */
 #include "config.h"
 
 #include "common/base/log.h"
@@ -39,7 +39,8 @@ resolver_unpack(struct resolver *r, const struct image_account *a)
 		log_warn("Account [%s]: the JWT that was handed over is not used: %s", e->name, why.text);
 		e->inherited = false;
 	}
-	e->js_until = (struct mono){ 0 }; /* natsd-js has its limits from the previous front */
+	/* no need to wait for natsd-js, which has the limits from the previous front */
+	e->js_until = (struct mono){ 0 };
 }
 
 void

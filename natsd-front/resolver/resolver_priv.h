@@ -32,22 +32,25 @@ struct entry {
 	char name[NKEY_PUBLIC_TEXT];
 	bool busy;
 
-	char *token, *deletion; /* stored; NULL: none */
-	int64_t expires;	/* when the token leaves the store; 0: never */
-	char *update;		/* see updates.c; NULL: none */
+	char *token, *deletion; /* the stored JWT and delete request; NULL: none */
+	int64_t expires;	/* Unix time at which `token` is removed from the store; 0: never */
+	/* a newer JWT that is kept without a directory (updates.c); NULL: none */
+	char *update;
 	struct mono used;
-	bool stale;	   /* not seen by the scan under way */
-	unsigned requests; /* that the keeper has not answered */
+	bool stale;	   /* the running scan of the stored JWTs has not found it yet */
+	unsigned requests; /* requests about it that the keeper has not answered */
 
 	bool wanted, fetching;
-	bool inherited; /* its JWT is from an image, and has not been compared with its source */
+	/* its JWT came from the previous front, and has not been compared with its source yet */
+	bool inherited;
 	struct mono fetched; /* when the last fetch began */
 	struct lookup *http;
 
-	struct account *account; /* NULL: never in service */
-	unsigned reviews;	 /* that workers have not finished */
-	struct buf cids;	 /* uint64_t: its connections, if they are too many */
-	struct mono js_until;	 /* waits for natsd-js until then */
+	struct account *account; /* NULL until a JWT is first put into effect */
+	unsigned reviews;	 /* messages about it that the workers have not confirmed yet */
+	/* array of uint64_t: its connections' ids, if they exceed its limit */
+	struct buf cids;
+	struct mono js_until;	 /* deadline for natsd-js to confirm new limits; 0: no wait */
 	bool has_streams;	 /* natsd-js has asked for it because of its streams, or serves it already */
 	bool lacks_storage;	 /* it has no JetStream because its limits were refused */
 
@@ -55,10 +58,10 @@ struct entry {
 	bool imported; /* some account has tried to import from it */
 	bool relink;
 	uint16_t linkings;
-	int64_t relink_at; /* seconds since the epoch; 0: never */
-	uint64_t visited; /* by this search for a cycle */
+	int64_t relink_at; /* Unix time at which to resolve its imports again; 0: never */
+	uint64_t visited; /* number of the last search for an import cycle that came here */
 
-	struct helper_job *waiting; /* errands that return when it is idle */
+	struct helper_job *waiting; /* requests that are answered once the entry is not busy */
 	TAILQ_ENTRY(entry) link;
 };
 
@@ -66,20 +69,21 @@ struct keeper_request;
 
 struct resolver {
 	struct resolver_setup setup;
-	const struct settings *settings; /* held */
-	const struct options *o;	 /* theirs */
+	const struct settings *settings; /* the resolver holds a reference */
+	const struct options *o;	 /* &settings->o */
 	struct name_list entries;
 	TAILQ_HEAD(, entry) busy;
 	struct event *turn, *tick;
 
-	unsigned scans;			    /* under way; until they end, errands are held */
-	struct helper_job *held, **held_end; /* in order */
-	int64_t stored, saving;		    /* tokens */
-	uint8_t hash[STORE_HASH_BYTES];	    /* XOR of their SHA-256 digests */
+	/* running scans of the stored JWTs; requests wait in `held` meanwhile */
+	unsigned scans;
+	struct helper_job *held, **held_end; /* requests that wait for a scan, oldest first */
+	int64_t stored, saving;		    /* counts of JWTs: stored, and new ones being saved */
+	uint8_t hash[STORE_HASH_BYTES];	    /* XOR of the SHA-256 digests of the stored JWTs */
 	struct mono synced, warned;
-	size_t updates_limit; /* length at which their log is rewritten */
+	size_t updates_limit; /* bytes at which the log of updated JWTs (updates.c) is rewritten */
 
-	struct bufferevent *keeper; /* NULL: away */
+	struct bufferevent *keeper; /* the socket to natsd-keeper; NULL: not connected */
 	STAILQ_HEAD(, keeper_request) requests;
 
 	struct lookup *probe;
@@ -87,14 +91,16 @@ struct resolver {
 	uint64_t searches;
 };
 
-/* The end of a change of the store; failure is NULL on success.  errand may be NULL. */
+/* Called when a change of the stored JWTs has ended; `failure` is NULL on success.  The errand may
+ * be NULL. */
 typedef void store_done(struct entry *, struct errand *, const char *failure);
 
-/* resolver.c.  entry_get finds or makes one; NULL: not an account key, or no memory. */
+/* resolver.c.  entry_get finds or makes an entry; NULL: not an account key, or no memory. */
 struct entry *entry_get(struct resolver *, struct str name);
-void entry_touch(struct entry *); /* its state has changed */
+void entry_touch(struct entry *); /* marks it busy, so that the resolver's next turn looks at it */
 void entry_tell_workers(struct entry *, enum local_type, struct local_account);
-bool entry_is_loading(const struct entry *); /* its JWT, or its streams in natsd-js */
+/* entry_is_loading - the account waits for its JWT, or for natsd-js to serve its streams. */
+bool entry_is_loading(const struct entry *);
 void entry_await(struct entry *, struct errand *);
 void errand_return(struct resolver *, struct errand *);
 void resolver_scanned(struct resolver *);
@@ -105,17 +111,24 @@ entry_claimed(const struct entry *e)
 	return (e == NULL || e->account == NULL ? NULL : e->account->claimed);
 }
 
-/* jwt_load.c */
-struct entry *load_want(struct resolver *, struct str name); /* NULL as for entry_get */
+/* jwt_load.c.  load_want starts to load an account's JWT; NULL: not an account key, or no
+ * memory. */
+struct entry *load_want(struct resolver *, struct str name);
 void load_step(struct entry *);
-void load_bootstrap(struct entry *); /* if it is the system account, and has no JWT */
-void load_found(struct entry *, struct str token); /* by another server; empty: by none */
-int load_probe(struct resolver *, struct err *); /* calls resolver_scanned() later */
+/* Installs placeholder claims, if this is the system account and it has no JWT. */
+void load_bootstrap(struct entry *);
+/* Takes another server's reply to a lookup; an empty token means that it was not found. */
+void load_found(struct entry *, struct str token);
+/* Tests whether the resolver's URL answers, and calls resolver_scanned() later. */
+int load_probe(struct resolver *, struct err *);
 
-/* install.c.  0; -1: the account keeps the claims it has. */
+/* install.c.  These put a JWT into effect.  They return 0, or -1 if the account keeps its
+ * claims. */
 int install_token(struct entry *, struct str token, struct err *);
-int install(struct entry *, struct claimed *, struct err *); /* takes the reference */
-void install_stored(struct entry *);			     /* logs a failure */
+/* Takes over the caller's reference to the claims. */
+int install(struct entry *, struct claimed *, struct err *);
+/* Installs the entry's `token`; a failure is only logged. */
+void install_stored(struct entry *);
 void uninstall(struct entry *);
 
 /* import_link.c */
@@ -123,24 +136,29 @@ void link_claims_changed(struct entry *);
 void link_again(struct entry *);
 void link_step(struct entry *);
 void link_busy(struct resolver *); /* link_step for all entries with work under way */
-bool link_waits(const struct entry *); /* for an exporter */
+bool link_waits(const struct entry *); /* an account that it imports from is still being loaded */
 void link_free_retired(struct entry *);
 void link_free_all(struct entry *);
 
-/* store.c */
-void store_scan(struct resolver *); /* calls resolver_scanned(), now or later */
-void store_note(struct entry *, enum keep_type, struct str text); /* what the directory now holds */
+/* store.c.  store_scan reads all stored JWTs, and calls resolver_scanned(), now or later. */
+void store_scan(struct resolver *);
+/* Updates the entry with a JWT or deletion that the keeper has read or written. */
+void store_note(struct entry *, enum keep_type, struct str text);
 void store_save(struct entry *, const struct jwt *, store_done *, struct errand *);
-void store_merge(struct entry *, struct str token, store_done *); /* if it is valid and newer */
+/* Saves the JWT if it is valid, and newer than the stored one. */
+void store_merge(struct entry *, struct str token, store_done *);
 void store_expire(struct resolver *);
 store_done store_log_failure;
 
-/* updates.c.  0; -1. */
+/* updates.c.  The first two return 0, or -1 on error. */
 int updates_restore(struct resolver *, struct err *);
-int updates_note(struct entry *, struct str token, struct err *); /* empty: forgets the update */
-struct str updates_latest(const struct entry *, struct str token); /* the update wins a tie */
+/* Keeps an updated JWT for the next front; an empty token removes it. */
+int updates_note(struct entry *, struct str token, struct err *);
+/* The newer of `token` and the entry's `update`; the update if both are of the same age. */
+struct str updates_latest(const struct entry *, struct str token);
 
-/* keeper_link.c.  done may be called at once; a change is noted in the store before. */
+/* keeper_link.c.  keeper_ask may call the store_done at once.  A successful change is passed to
+ * store_note() before that call. */
 void keeper_ask(struct entry *, enum keep_type, struct str text, store_done *, struct errand *);
 void keeper_link_free(struct resolver *);
 

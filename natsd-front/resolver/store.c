@@ -14,7 +14,7 @@ store_log_failure(struct entry *e, struct errand *errand, const char *failure)
 		log_warn("Resolver: account [%s]: %s", e->name, failure);
 }
 
-/* Adding and removing are the same operation. */
+/* Adds a JWT to r->hash or removes it; with XOR, both are the same operation. */
 static void
 toggle_hash(struct resolver *r, struct str token)
 {
@@ -25,7 +25,7 @@ toggle_hash(struct resolver *r, struct str token)
 		r->hash[i] ^= digest[i];
 }
 
-/* Without memory the entry lacks the text, and the keeper is asked again when it is needed. */
+/* Without memory *to becomes NULL; the keeper is then asked for the text when it is needed. */
 static void
 set_text(char **to, struct str text)
 {
@@ -71,7 +71,8 @@ set_token(struct entry *e, struct str token)
 		install_stored(e);
 }
 
-/* A cache may have evicted the JWT in service, so the keeper's check is not enough. */
+/* Applies a delete request, unless the JWT in use is newer.  The keeper only compares with its
+ * files, from which a cache resolver may have evicted that JWT. */
 static void
 note_delete(struct entry *e, struct str request)
 {
@@ -151,7 +152,7 @@ store_save(struct entry *e, const struct jwt *jwt, store_done *done, struct erra
 	struct resolver *r = e->resolver;
 	struct err why;
 
-	/* The keeper compares it with the files. */
+	/* This compares with the JWT in use; the keeper also compares with its files. */
 	if (trust_check_newer(r->settings->trust, jwt, c == NULL ? STR_NONE : c->claims.jwt.token,
 	    str_of(e->deletion), &why) != 0)
 		done(e, errand, why.text);
@@ -161,7 +162,7 @@ store_save(struct entry *e, const struct jwt *jwt, store_done *done, struct erra
 		keeper_ask(e, KEEP_SAVE, jwt->token, done, errand);
 }
 
-/* Of two that were issued in the same second, all servers keep the greater text. */
+/* Of two JWTs from the same second the one that sorts last wins, so that all servers agree. */
 static bool
 is_newer(const struct entry *e, const struct jwt *jwt)
 {
@@ -211,7 +212,8 @@ preload(struct resolver *r)
 	}
 }
 
-/* Whether a reload has left a memory resolver's account without a valid preload, and why. */
+/* Why a reload has left a memory resolver's account without a valid preloaded JWT; NULL: it has
+ * one. */
 static const char *
 preload_problem(const struct entry *e)
 {
@@ -228,7 +230,8 @@ preload_problem(const struct entry *e)
 	return (valid ? NULL : "bad claims");
 }
 
-/* An image may offer an account that has been deleted.  A cache may lack one that is in service. */
+/* Removes an account that the previous front handed over but that has been deleted.  A missing JWT
+ * proves that only for a full resolver, since a cache may have evicted it. */
 static void
 compare_inherited(struct entry *e)
 {
