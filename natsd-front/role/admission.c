@@ -53,11 +53,12 @@ admission_is_of_client(const struct peer *p, const struct msg *m)
 bool
 admission_grants(struct worker *w, struct peer *p, struct account *a, const struct msg *m)
 {
-	/* natsd-js publishes, also to itself, before the supervisor has told us that it is up. */
+	/* natsd-js's own messages skip the next two tests: it publishes, also to itself, before the
+	 * supervisor has reported it as up. */
 	bool of_client = admission_is_of_client(p, m);
 
 	if (of_client && p->index == PEER_JS && w->early != NULL)
-		return (false); /* early.c has a copy */
+		return (false); /* natsd-js is starting; early.c keeps a copy for later */
 	if (of_client && p->state != CTL_PEER_UP && admission_is_api_request(p, m->subject))
 		return (false);
 	if (takes_room(&w->settings->o, p, a, m))

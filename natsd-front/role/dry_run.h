@@ -13,18 +13,21 @@
 struct msg_trace;
 struct worker;
 
-struct dry_runs { /* on one ring; zeroed: none */
-	struct id_table traces; /* by token */
+struct dry_runs { /* the open dry runs on one ring to natsd-js; zeroed: none */
+	struct id_table traces; /* the traces that wait, by the serial number of their dry run */
 	uint64_t asked, answered;
 };
 
-/* dry_run_ask - if it cannot be sent, the trace goes without the stream. */
+/* dry_run_ask - sends a dry-run copy of the message to natsd-js, and holds the trace until the
+ * reply.  If that fails, the trace lacks the stream's entry. */
 void dry_run_ask(struct dry_runs *, struct ring_out *, const struct frame_msg *, struct msg_trace *);
 
-/* dry_run_answer - completes that trace and all older ones.  A repeated reply is ignored. */
+/* dry_run_answer - takes a reply of natsd-js, which completes its trace and all older ones.  A
+ * repeated reply is ignored. */
 void dry_run_answer(struct dry_runs *, struct worker *, const struct frame_traced *);
 
-void dry_runs_end(struct dry_runs *, struct worker *); /* the waiting traces go without their streams */
+/* dry_runs_end - completes the waiting traces without natsd-js's replies. */
+void dry_runs_end(struct dry_runs *, struct worker *);
 void dry_runs_free(struct dry_runs *); /* the waiting traces are dropped */
 
 #endif
