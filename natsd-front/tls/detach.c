@@ -8,9 +8,10 @@
 
 #include "natsd-front/tls/layer.h"
 
-#define PROBE_MAX 256U /* bytes: a KeyUpdate that is owed, and a record with one byte */
+/* room for the output of seal_probe(): a pending KeyUpdate, and a record with one byte */
+#define PROBE_MAX 256U
 
-/* ---- following OpenSSL ---- */
+/* ---- tracking OpenSSL's secrets and record numbers ---- */
 
 /* OpenSSL logs a secret of TLS 1.3 when it begins to use it. */
 void
@@ -34,11 +35,13 @@ follow_1_3(struct tls_layer *l, bool is_ours, int type, uint8_t first)
 		secret->number++;
 	else if (first == SSL3_MT_KEY_UPDATE)
 		(void)tls_secret_update(secret);
-	if (!is_ours) /* OpenSSL does not tell how many bytes it has */
+	/* only 1 or 0, for an incomplete handshake message: OpenSSL does not tell its length */
+	if (!is_ours)
 		l->update_bytes = type == SSL3_RT_INNER_CONTENT_TYPE && first == SSL3_RT_HANDSHAKE;
 }
 
-/* In TLS 1.2 the numbers begin after ChangeCipherSpec.  OpenSSL reports a head before it has the record's body. */
+/* In TLS 1.2, record numbers begin after ChangeCipherSpec.  Records are counted by their headers,
+ * which OpenSSL reports before it has the body. */
 void
 tls_follow_message(struct tls *t, bool is_ours, int type, struct str message)
 {
@@ -77,9 +80,10 @@ tls_is_amid_message(const struct tls *t)
 	return (t->ssl != NULL && (t->layer->update_bytes != 0 || SSL_is_init_finished(t->ssl) != 1));
 }
 
-/* ---- leaving it ---- */
+/* ---- taking a connection over from OpenSSL ---- */
 
-/* The first record that OpenSSL seals for a write of one byte, in `room`.  Empty: it has failed. */
+/* Has OpenSSL encrypt one byte into `room`, and returns the first record there, which is never
+ * sent.  Empty: that has failed. */
 static struct str
 seal_probe(struct tls *t, struct buf *room)
 {
@@ -94,14 +98,15 @@ seal_probe(struct tls *t, struct buf *room)
 	return ((struct str){ (const char *)room->data, tls_record_bytes(room->data) });
 }
 
-/* OpenSSL has used up a number that the peer still expects, so it must never seal again. */
+/* Switches encryption from OpenSSL to our own layer.  The test record of seal_probe() uses up a
+ * sequence number that the peer still expects, so the SSL object is freed even on failure. */
 static bool
 take_over_sealing(struct tls *t)
 {
 	struct tls_layer *l = t->layer;
 	struct buf room = BUF_INIT(PROBE_MAX);
 
-	SSL_set_msg_callback(t->ssl, NULL); /* the layer must not count the probe */
+	SSL_set_msg_callback(t->ssl, NULL); /* the unsent test record must not be counted */
 	l->may_seal = tls_secret_continue(&l->out, seal_probe(t, &room));
 	SSL_free(t->ssl);
 	t->ssl = NULL;
@@ -129,7 +134,7 @@ tls_detach(struct tls *t)
 	l->fragment_max = fragment_max(t->ssl);
 	l->owes_update = SSL_get_key_update_type(t->ssl) != SSL_KEY_UPDATE_NONE;
 	if (l->in.suite->is_1_2 && l->partial >= TLS_RECORD_HEAD)
-		l->in.number--; /* the incomplete record was counted by its head */
+		l->in.number--; /* the incomplete record was already counted at its header */
 	return (take_over_sealing(t) ? 0 : -1);
 }
 

@@ -1,11 +1,12 @@
 /*
- * detach - takes a connection away from OpenSSL, so that an image can hold it
+ * detach - takes a TLS connection over from OpenSSL, so that a hand-over can save its state
  * (docs/internals/restart-front.md).  The peer sees nothing of that.
  *
- * While OpenSSL serves the connection, its layer (layer.h) only follows: it notes the secrets, counts
- * the records, and keeps a copy of an incomplete one.  At the end OpenSSL seals a probe, which is never
- * sent.  If that opens with the noted secret and number, all records that were sent have earlier ones,
- * and the layer goes on in the probe's place.  So a wrong count ends the connection, and repeats no nonce.
+ * While OpenSSL serves the connection, natsd's own record layer (layer.h) only notes the secrets,
+ * counts the records, and keeps a copy of an incomplete one.  At the end OpenSSL encrypts a test
+ * record, the probe, which is never sent.  If that decrypts with the noted secret and sequence
+ * number, no sent record has used this number, and the layer continues with it.  So a wrong count
+ * ends the connection, and repeats no nonce.
  */
 #ifndef FRONT_TLS_DETACH_H
 #define FRONT_TLS_DETACH_H
@@ -14,29 +15,32 @@
 #include "natsd-front/tls/tls.h"
 
 /*
- * These three are for a connection that has a layer.
- * tls_follow_secret, tls_follow_message - for OpenSSL's callbacks for the key log and for messages.
- * tls_follow_established - when the handshake has ended.  Frees a layer that cannot serve its suite.
+ * These three keep tls->layer, which must exist, in step with OpenSSL.
+ * tls_follow_secret, tls_follow_message - for OpenSSL's key log and message callbacks.
+ * tls_follow_established - call it after the handshake.  Frees the layer if that does not support
+ * the cipher suite.
  */
 void tls_follow_secret(const SSL *, const char *line);
 void tls_follow_message(struct tls *, bool is_ours, int type, struct str message);
 void tls_follow_established(struct tls *);
 
-/* tls_can_detach - it is established, and has been followed: it has TLS 1.3, or TLS 1.2 without CBC.
- * That stays true when it is detached. */
+/* tls_can_detach - whether the handshake is complete and natsd's record layer has the secrets,
+ * which needs TLS 1.3, or TLS 1.2 without CBC.  It stays true after tls_detach(). */
 bool tls_can_detach(const struct tls *);
 
-/* tls_is_amid_message - of one that can: OpenSSL holds a part of a KeyUpdate, ticket or other handshake
- * message, so it cannot at this moment. */
+/* tls_is_amid_message - OpenSSL holds a part of a KeyUpdate, ticket or other handshake message, so
+ * tls_detach() would fail now.  Requires tls_can_detach(). */
 bool tls_is_amid_message(const struct tls *);
 
 /*
- * tls_detach - frees the SSL object.  0; -1: it cannot, or not at this moment, and OpenSSL goes on.  Also -1:
- * there is no memory or the probe was not as expected, and the connection can seal nothing any more.
+ * tls_detach - switches to natsd's record layer, frees the SSL object, and returns 0.  -1 if that
+ * is not possible now, and OpenSSL goes on.  Also -1 without memory or if the noted keys prove
+ * wrong; the connection can then send nothing more.
  */
 int tls_detach(struct tls *);
 
-/* tls_inherit - a detached one, which seals nothing before tls_inherited_begin.  NULL: the reason. */
+/* tls_inherit - restores the TLS state that the previous front has saved.  It encrypts nothing
+ * before tls_inherited_begin().  NULL: failed, see the err. */
 struct tls *tls_inherit(const struct image_tls *, struct err *);
 void tls_inherited_begin(struct tls *);
 

@@ -10,10 +10,14 @@
 
 #include "common/base/cursor.h"
 
-#define WIRE_MAX (TLS_RECORD_HEAD + TLS_RECORD_BYTES + 256) /* RFC 8446, 5.2 */
-#define FRAGMENT_MIN 512U				    /* RFC 6066, 4 */
-#define NUMBER_MAX (UINT64_C(1) << 62)			    /* in an image, so that no number wraps */
-#define MESSAGE_HEAD 4U					    /* type and length */
+/* the longest encrypted record (RFC 8446, 5.2) */
+#define WIRE_MAX (TLS_RECORD_HEAD + TLS_RECORD_BYTES + 256)
+/* the lowest max_fragment_length (RFC 6066, 4) */
+#define FRAGMENT_MIN 512U
+/* the highest sequence number that is accepted in a hand-over, so that none can wrap */
+#define NUMBER_MAX (UINT64_C(1) << 62)
+/* bytes of a handshake message's header: type and length */
+#define MESSAGE_HEAD 4U
 
 void
 tls_layer_free(struct tls_layer *l)
@@ -43,7 +47,7 @@ put_record(struct tls_layer *l, uint8_t type, struct str content, struct buf *ou
 	return (true);
 }
 
-/* The KeyUpdate is the last record of its key. */
+/* Sends a pending KeyUpdate under the old key, and then switches to the new one. */
 static bool
 update_if_owed(struct tls_layer *l, struct buf *out)
 {
@@ -103,7 +107,8 @@ release_buffer(struct tls_layer *l)
 	l->buffer = NULL;
 }
 
-/* The alert that this head deserves, or 0.  Only TLS 1.2 shows a record's type in it, and heeds its version. */
+/* Checks a record's header, and returns the alert to send, or 0.  Only in TLS 1.2 does the header
+ * show the real type, and does its version matter. */
 static uint8_t
 head_fault(const struct tls_layer *l, const uint8_t *head)
 {
@@ -142,7 +147,8 @@ fill_buffer(struct tls_layer *l, struct tls_io *io, size_t n)
 	return (l->partial >= n);
 }
 
-/* TLS_OK: a whole record.  It stays where it is in the input, unless it came in parts. */
+/* TLS_OK: *record is a whole record.  It points into the input or, if it came in parts, into
+ * l->buffer. */
 static enum tls_result
 next_record(struct tls_layer *l, struct tls_io *io, struct str *record)
 {
@@ -172,7 +178,8 @@ tls_layer_skip(struct tls_layer *l, const uint8_t *p, size_t n)
 	enum tls_result result;
 	struct str record;
 
-	if (l->partial >= TLS_RECORD_HEAD && tls_record_bytes(l->buffer) - l->partial <= n) { /* its end need not be copied */
+	/* this input completes the buffered record, whose rest is skipped without copying */
+	if (l->partial >= TLS_RECORD_HEAD && tls_record_bytes(l->buffer) - l->partial <= n) {
 		(void)take_input(&io, tls_record_bytes(l->buffer) - l->partial);
 		l->partial = 0;
 	}
@@ -185,7 +192,7 @@ tls_layer_skip(struct tls_layer *l, const uint8_t *p, size_t n)
 
 /* ---- reading ---- */
 
-/* A KeyUpdate may come in parts, but must end with its record. */
+/* A KeyUpdate may be split over several records, but nothing may follow it in the last one. */
 static enum tls_result
 on_key_update(struct tls_layer *l, struct str part)
 {
@@ -206,7 +213,8 @@ on_key_update(struct tls_layer *l, struct str part)
 	return (tls_secret_update(&l->in) ? TLS_OK : fail(l, SSL_AD_INTERNAL_ERROR));
 }
 
-/* natsd resumes no session when it dials.  Returns what follows the tickets. */
+/* Skips NewSessionTicket messages, since natsd resumes no session as a client.  Returns the rest of
+ * `part`. */
 static struct str
 skip_tickets(struct tls_layer *l, struct str part)
 {
@@ -233,7 +241,8 @@ on_handshake(struct tls_layer *l, struct str part)
 	return (rest.n == 0 && part.n > 0 ? TLS_OK : on_key_update(l, rest));
 }
 
-/* The level means nothing in TLS 1.3, which has two warnings.  natsd never asks for a renegotiation. */
+/* Whether the alert is not fatal.  TLS 1.3 ignores the level, and has only two such alerts.  In TLS
+ * 1.2 no_renegotiation counts as fatal, since natsd never asks for a renegotiation. */
 static bool
 is_warning(const struct tls_layer *l, uint8_t level, uint8_t description)
 {
@@ -274,7 +283,8 @@ on_content(struct tls_layer *l, uint8_t type, struct str content)
 	return (type == SSL3_RT_APPLICATION_DATA ? TLS_OK : fail(l, SSL_AD_UNEXPECTED_MESSAGE));
 }
 
-/* Data becomes l->plain: at `to` if the whole record fits there, and else in the buffer. */
+/* Decrypts the next record: into `to` if it fits there, else into l->buffer.  l->plain then points
+ * at its application data. */
 static enum tls_result
 open_record(struct tls_layer *l, struct tls_io *io, uint8_t *to, size_t room)
 {
@@ -329,7 +339,7 @@ tls_layer_open(struct tls_layer *l, struct tls_io *io, uint8_t *to, size_t n, si
 	return (result);
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 static struct str
 bytes_of(const struct tls_secret *s)

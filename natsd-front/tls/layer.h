@@ -12,46 +12,55 @@
 #include "natsd-front/tls/record.h"
 #include "natsd-front/tls/tls.h"
 
-#define TLS_KEY_UPDATE STR("\x18\0\0\1\0") /* the message that asks for no update in return */
+#define TLS_KEY_UPDATE STR("\x18\0\0\1\0") /* a KeyUpdate with update_not_requested */
 
 struct tls_layer MEMBERS(
 	KEPT(struct tls_secret in, tls.read_secret)
 	KEPT(struct tls_secret out, tls.write_secret)
-	KEPT(uint8_t *buffer, tls.partial) /* for one record; NULL while the next two are empty */
-	KEPT(size_t partial, tls.partial) /* bytes of an incomplete record in it */
-	TRANSIENT(struct str plain) /* opened in it, and not yet taken */
-	TRANSIENT(enum tls_result end) /* of the input; TLS_OK: none yet */
-	KEPT(uint16_t fragment_max, tls.fragment_max) /* bytes of content in a record of ours */
-	KEPT(uint8_t update_bytes, tls.update_bytes) /* that have come of an incomplete KeyUpdate */
-	KEPT(uint8_t ticket_head, tls_dial.ticket_head) /* likewise of the head of an incomplete NewSessionTicket */
-	/* bytes of its body; within the head, the first digits of that number */
+	/* room for one incoming record; NULL while `partial` and `plain` are empty */
+	KEPT(uint8_t *buffer, tls.partial)
+	KEPT(size_t partial, tls.partial) /* bytes of an incomplete record in `buffer` */
+	TRANSIENT(struct str plain) /* decrypted data that the caller has not taken yet */
+	TRANSIENT(enum tls_result end) /* how the input has ended; TLS_OK: it has not */
+	/* most bytes of content in a record that we send */
+	KEPT(uint16_t fragment_max, tls.fragment_max)
+	KEPT(uint8_t update_bytes, tls.update_bytes) /* bytes received of an incomplete KeyUpdate */
+	/* header bytes received of an incomplete NewSessionTicket */
+	KEPT(uint8_t ticket_head, tls_dial.ticket_head)
+	/* bytes of that NewSessionTicket's body that are left to skip; while its header is
+	 * incomplete, the leading bytes of the length */
 	KEPT(uint32_t ticket_left, tls_dial.ticket_left)
 	KEPT(bool is_client, tls_dial)
-	TRANSIENT(uint8_t idle_records) /* in a row, without data */
-	TRANSIENT(uint8_t fault) /* the alert that answers TLS_FAILED; 0: none */
-	KEPT(bool owes_update, tls.owes_update) /* before its next data */
-	TRANSIENT(bool may_seal) /* not while OpenSSL or another front may use `out`, and not after an alert */
+	TRANSIENT(uint8_t idle_records) /* consecutive records without application data */
+	TRANSIENT(uint8_t fault) /* the alert to send after a read has failed; 0: none */
+	KEPT(bool owes_update, tls.owes_update) /* we must send a KeyUpdate before more data */
+	/* records may be encrypted; false while OpenSSL or another front may use `out`, and after
+	 * an alert */
+	TRANSIENT(bool may_seal)
 );
 
 void tls_layer_free(struct tls_layer *); /* wipes it; NULL is fine */
 
-/* As tls_open, tls_seal and tls_say_end. */
+/* These decrypt input, encrypt output and write close_notify, like tls_open, tls_seal and
+ * tls_say_end in tls.h. */
 enum tls_result tls_layer_open(struct tls_layer *, struct tls_io *, uint8_t *to, size_t n, size_t *got, struct buf *out);
 int tls_layer_seal(struct tls_layer *, struct str data, struct buf *out);
 void tls_layer_say_end(struct tls_layer *, struct buf *out);
 
-/* tls_layer_skip - input that is opened elsewhere: only an incomplete last record is kept.  0; -1: no records, or no
- * memory, and the layer can only be freed. */
+/* tls_layer_skip - follows input that OpenSSL decrypts, and keeps only an incomplete last record.
+ * Returns 0, or -1 for invalid records or no memory, after which the layer can only be freed. */
 int tls_layer_skip(struct tls_layer *, const uint8_t *p, size_t n);
 
 /*
- * tls_layer_pack - sets the layer's fields of the record, which borrow from it.  It must hold no plaintext.
- * tls_layer_unpack - a layer that may not seal yet.  NULL: the reason.
+ * tls_layer_pack - describes the layer for a hand-over; the struct image_tls borrows from it.  The
+ * layer must hold no unread plaintext.
+ * tls_layer_unpack - restores a layer, with may_seal still false.  NULL: failed, see the err.
  */
 void tls_layer_pack(const struct tls_layer *, struct image_tls *);
 struct tls_layer *tls_layer_unpack(const struct image_tls *, struct err *);
 
-/* tls_layer_unpack_client - makes it the side that dialled.  0; -1: the reason. */
+/* tls_layer_unpack_client - makes a restored layer the TLS client.  Returns 0, or -1 if the saved
+ * state is invalid. */
 int tls_layer_unpack_client(struct tls_layer *, const struct image_tls_dial *, struct err *);
 
 #endif

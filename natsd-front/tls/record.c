@@ -12,7 +12,7 @@
 #include "natsd-front/tls/tls.h"
 
 #define NUMBER_BYTES 8U
-#define DROPPED_MAX 64U /* bytes of a record that tls_secret_continue accepts */
+#define DROPPED_MAX 64U /* the longest record that tls_secret_continue accepts, in bytes */
 
 /* clang-format off */
 #define AES_128_1_2(id, name) { id, true, NUMBER_BYTES, name, 16 + TLS_IV_BYTES, EVP_aes_128_gcm, EVP_sha256 }
@@ -224,7 +224,8 @@ struct numbered {
 	uint8_t nonce[TLS_IV_BYTES];
 };
 
-/* The only place that turns a number into a nonce.  Explicit nonces count upwards, as OpenSSL's do. */
+/* Uses up the next sequence number and makes its nonce; no other function does.  The explicit
+ * nonces of TLS 1.2 count upwards, as OpenSSL's do. */
 static bool
 take_number(struct tls_secret *s, struct numbered *next)
 {
@@ -240,7 +241,8 @@ take_number(struct tls_secret *s, struct numbered *next)
 	return (true);
 }
 
-/* TLS 1.3 authenticates the head.  TLS 1.2 puts the number before it, and states the content's length. */
+/* Sets the nonce and the additional authenticated data.  In TLS 1.3 that is the header; in TLS 1.2
+ * it is the sequence number, and then the header with the plaintext's length. */
 static bool
 begin_record(struct tls_secret *s, const struct numbered *next, const uint8_t *head, size_t inner_bytes, bool seals)
 {
@@ -287,7 +289,7 @@ tls_record_seal(struct tls_secret *s, uint8_t type, struct str content, uint8_t 
 	    EVP_CIPHER_CTX_ctrl(s->cipher, EVP_CTRL_AEAD_GET_TAG, TLS_TAG_BYTES, tag) == 1));
 }
 
-/* The sender chooses an explicit nonce. */
+/* The explicit part of the nonce is read from the record, since the sender may choose it freely. */
 bool
 tls_record_open(struct tls_secret *s, struct str record, uint8_t *inner)
 {
@@ -309,7 +311,7 @@ tls_record_open(struct tls_secret *s, struct str record, uint8_t *inner)
 	    EVP_CipherFinal_ex(s->cipher, tag, &n) == 1));
 }
 
-/* The cipher is made anew for the first record, since its copy of the IV may be outdated. */
+/* Frees s->cipher, so that the next record derives s->iv again from the bytes that change here. */
 bool
 tls_secret_continue(struct tls_secret *s, struct str dropped)
 {

@@ -6,9 +6,10 @@
  *	TLS 1.2, GCM	| head | explicit nonce | content | tag |
  *	TLS 1.2, ChaCha	| head | content | tag |
  *
- * A record's nonce follows from its number, so two different records with one secret and one number
- * must never both be sent.  alert.h, detach.h and dial_staple.h take the numbers of records that
- * OpenSSL has sealed, and drop those records.
+ * To seal is to encrypt, and to open is to decrypt.  A record's nonce follows from its sequence
+ * number, so two different records with one secret and one number must never both be sent.
+ * alert.h, detach.h and dial_staple.h reuse the numbers of records that OpenSSL has sealed, and
+ * therefore drop those records.
  */
 #ifndef FRONT_TLS_RECORD_H
 #define FRONT_TLS_RECORD_H
@@ -25,43 +26,49 @@
 #define TLS_IV_BYTES 12U
 
 struct tls_suite {
-	uint16_t id; /* on the wire */
+	uint16_t id; /* the cipher suite's number in the TLS protocol */
 	bool is_1_2;
-	uint8_t explicit_bytes; /* of the nonce, which stand in each record */
+	uint8_t explicit_bytes; /* bytes of the nonce that are sent in each record */
 	const char *name;
 	size_t secret_bytes;
 	const EVP_CIPHER *(*cipher)(void);
 	const EVP_MD *(*digest)(void);
 };
 
-struct tls_secret MEMBERS( /* of one direction.  Zeroed it is empty, and seals and opens nothing */
+/* The keys of one direction.  Zeroed, it is empty, and can neither encrypt nor decrypt. */
+struct tls_secret MEMBERS(
 	KEPT(const struct tls_suite *suite, tls.suite)
 	/* TLS 1.3: the traffic secret.  TLS 1.2: the key and then the IV, whose explicit bytes are
 	 * those of record 0. */
 	KEPT(uint8_t bytes[TLS_SECRET_MAX], tls.write_secret)
-	KEPT(uint64_t number, tls.write_number) /* of the next record */
-	DERIVED(EVP_CIPHER_CTX *cipher) /* made with iv for the first record that needs it */
+	KEPT(uint64_t number, tls.write_number) /* sequence number of the next record */
+	DERIVED(EVP_CIPHER_CTX *cipher) /* made together with `iv` when a record first needs it */
 	DERIVED(uint8_t iv[TLS_IV_BYTES])
 );
 
-/* tls_suite_find - NULL: only OpenSSL knows its records, as for CBC. */
+/* tls_suite_find - NULL: natsd's record layer does not support the suite, as with CBC. */
 const struct tls_suite *tls_suite_find(uint16_t id);
 
-/* tls_secret_read - from a line of the key log, with number 0.  False: the line has another label, and nothing has changed. */
+/* tls_secret_read - sets the secret from a line of OpenSSL's key log, with sequence number 0.
+ * False: the line has another label, and nothing has changed. */
 bool tls_secret_read(struct tls_secret *, const SSL *, const char *line, struct str label);
 
-/* tls_secrets_derive - those of a TLS 1.2 handshake that has ended.  Their numbers stay.
- * False: the suite is unknown or there is no memory, and nothing has changed. */
+/*
+ * tls_secrets_derive - computes the keys of both directions after a TLS 1.2 handshake, and leaves
+ * the sequence numbers alone.  False: the suite is unknown or there is no memory, and nothing has
+ * changed.
+ */
 bool tls_secrets_derive(struct tls_secret *client, struct tls_secret *server, const SSL *);
 
 /*
- * tls_secret_continue - prepares a secret to seal its next record in the place of `dropped`, which
- * another implementation has sealed and nobody must send.  The explicit nonces go on from there.
- * False: that record has another secret or number, or there is no memory; the secret is then empty.
+ * tls_secret_continue - lets the secret's next record take the sequence number and nonce of
+ * `dropped`, a record that OpenSSL has encrypted and that must never be sent.  False: `dropped` has
+ * another secret or number, or there is no memory; the secret is then wiped.
  */
 bool tls_secret_continue(struct tls_secret *, struct str dropped);
 
-/* tls_secret_update - the TLS 1.3 secret that follows a KeyUpdate, with number 0.  False: no memory, and it is empty. */
+/* tls_secret_update - advances to the TLS 1.3 secret after a KeyUpdate, with sequence number 0.
+ * False: that has failed, and the secret is wiped. */
 bool tls_secret_update(struct tls_secret *);
 void tls_secret_wipe(struct tls_secret *);
 
@@ -69,16 +76,17 @@ void tls_secret_wipe(struct tls_secret *);
 bool tls_secret_expand(const struct tls_secret *, struct str label, size_t length, uint8_t out[EVP_MAX_MD_SIZE]);
 
 /* tls_record_extra - bytes of a record beyond its content, without padding.
- * tls_record_bytes - of the whole record that has this head. */
+ * tls_record_bytes - the total length of the record that begins with this header. */
 size_t tls_record_extra(const struct tls_suite *);
 size_t tls_record_bytes(const uint8_t *head);
 
-/* tls_record_seal - the next record, of content.n + tls_record_extra() bytes.  Its number is used up even if this fails. */
+/* tls_record_seal - encrypts the next record into `record`, which needs content.n +
+ * tls_record_extra() bytes.  The sequence number is used up even if this fails. */
 bool tls_record_seal(struct tls_secret *, uint8_t type, struct str content, uint8_t *record);
 
 /*
- * tls_record_open - the next record, with its head.  Writes all but head, explicit nonce and tag to `inner`, which
- * may be the place of those bytes in the record.  False: it is not authentic, and they mean nothing.
+ * tls_record_open - decrypts the next record, which includes its header, into `inner`.  That may be
+ * the address of the ciphertext.  False: the record is not authentic, and `inner` holds garbage.
  */
 bool tls_record_open(struct tls_secret *, struct str record, uint8_t *inner);
 
