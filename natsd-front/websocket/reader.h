@@ -15,16 +15,16 @@
 
 enum ws_event {
 	WS_EVENT_NONE,	 /* the input is used up, or the output is full */
-	WS_EVENT_PING,	 /* control is the payload of the pong */
-	WS_EVENT_CLOSE,	 /* control is the payload of the answering close frame */
-	WS_EVENT_BROKEN, /* likewise: a status, then the reason as text */
+	WS_EVENT_PING,	 /* reader.control holds the payload for the pong */
+	WS_EVENT_CLOSE,	 /* reader.control holds the payload for our close frame */
+	WS_EVENT_BROKEN, /* invalid input; reader.control holds the close status and reason */
 };
 
 /* Zero it and set the first four members. */
 struct ws_reader MEMBERS(
 	DERIVED(struct ws_codec *codec)
 	KEPT(struct ws_mode mode, ws)
-	DERIVED(uint64_t inflated_max) /* bytes of one compressed message */
+	DERIVED(uint64_t inflated_max) /* most bytes that one compressed message may inflate to */
 	DERIVED(bool is_resumable) /* ws_reader_position may be called */
 
 	KEPT(struct ws_control control, ws_input.control)
@@ -35,9 +35,10 @@ struct ws_reader MEMBERS(
 	DERIVED(bool in_frame)
 	KEPT(bool in_message, ws_input.in_message)
 	DERIVED(uint64_t length)
-	KEPT(uint64_t done, ws_input.done) /* of the frame's payload */
+	KEPT(uint64_t done, ws_input.done) /* payload bytes read of the present frame */
 	KEPT(z_stream *inflater, ws_input.inflates) /* NULL: the message is not compressed */
-	KEPT(uint64_t compressed, ws_input.announced) /* bytes of the message so far */
+	/* sum of the frame lengths of the present compressed message */
+	KEPT(uint64_t compressed, ws_input.announced)
 	KEPT(struct buf deflated, ws_input.deflated) /* what the inflater has consumed in earlier calls */
 );
 
@@ -50,20 +51,21 @@ struct ws_output {
 enum ws_event ws_read(struct ws_reader *, struct str *in, struct ws_output *out);
 void ws_reader_end(struct ws_reader *);
 
-struct ws_position { /* of a reader between two calls */
+struct ws_position { /* a reader's state between two calls, saved in a hand-over */
 	bool in_message, inflates;
-	struct str head;    /* of the frame in work, perhaps incomplete */
-	uint64_t done;	    /* bytes of its payload */
-	struct str control; /* those bytes, of a control frame */
+	struct str head;    /* the header of the present frame, perhaps incomplete */
+	uint64_t done;	    /* payload bytes read of the present frame */
+	struct str control; /* the payload so far, if it is a control frame */
 	struct str deflated;
-	uint64_t announced, inflated; /* of a compressed message: the lengths of its frames; its output so far */
+	/* for a compressed message: the sum of its frame lengths, and the bytes inflated so far */
+	uint64_t announced, inflated;
 };
 
-/* ws_reader_position - borrows from the reader. */
+/* ws_reader_position - the reader's state; its strings point into the reader. */
 struct ws_position ws_reader_position(const struct ws_reader *);
 
-/* ws_reader_resume - brings a fresh reader there, and appends to `more` the output that the other one still owed.
- * 0; -1: no valid input leads there, or there is no memory. */
+/* ws_reader_resume - puts a fresh reader into a saved state, and appends to `more` the output that
+ * the saved reader had not produced yet.  Returns 0, or -1 for an invalid state or no memory. */
 int ws_reader_resume(struct ws_reader *, const struct ws_position *, struct buf *more);
 
 #endif
