@@ -27,7 +27,7 @@ check_role(const struct raft *g)
 	HOLDS(g->role != RAFT_LEADER || (!g->doubt && g->log.last.term == g->term));
 	HOLDS(g->role == RAFT_LEADER || (g->lead.batch == NULL && g->lead.successor == 0 && g->lead.congested_at == 0));
 	HOLDS(g->doubt || !g->term_unsure);
-	HOLDS(!g->asleep || g->leader != 0);
+	HOLDS(g->leader != 0 || (!g->asleep && g->backlog.count == 0));
 }
 
 void

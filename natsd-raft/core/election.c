@@ -22,9 +22,13 @@ void
 election_follow(struct raft *g, uint64_t term)
 {
 	if (g->role == RAFT_LEADER) {
+		uint64_t last = blockage_last_kept(g);
+
 		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_RESIGN });
 		leader_end(g);
+		entries_truncate(g, last);
 	}
+	backlog_discard(g);
 	if (g->leader != 0)
 		host_arm(g, HEARTBEAT_MS, HEARTBEAT_MS);
 	follower_end_catchup(g);
@@ -85,7 +89,8 @@ raft_log_is_expendable(const struct raft *g)
 static bool
 may_campaign(const struct raft *g)
 {
-	return (!g->mode.observer && !g->diverged && g->term < WIRE_NUMBER_MAX && !raft_awaits_log(g) && log_can_win(g));
+	return (!g->mode.observer && !g->diverged && g->term < WIRE_NUMBER_MAX && !raft_awaits_log(g) && log_can_win(g) &&
+	    g->host->now >= g->election.abstains_until);
 }
 
 static int64_t

@@ -84,11 +84,30 @@ store(struct raft *g, const struct wire_append *a)
 	if (!entries_have(g, end)) {
 		if (g->log.bytes > LOG_BYTES_MAX && !a->control)
 			return (false);
+		if (space_admits(g, a) == SPACE_REFUSE) {
+			remote_signal(g, members_find(g, g->leader), (struct wire_signal){ .type = SIGNAL_NO_ROOM, .index = end.index });
+			return (false);
+		}
 		entries_truncate(g, a->previous.index);
 		entries_store(g, entries_copy(a));
 	}
 	g->commit = MAX(g->commit, MIN(a->commit, end.index));
 	return (true);
+}
+
+/* If our disk lags far behind, the append is dropped.  A catch-up then repeats it, with flow control. */
+static void
+receive(struct raft *g, const struct raft_arrival *arrival)
+{
+	const struct raft_host *h = g->host;
+
+	if (arrival->channel == CHANNEL_APPEND &&
+	    h->written + h->backlog_bytes > h->synced + MAX(h->memory_budget / UNSYNCED_PART, UNSYNCED_LEAST))
+		return;
+	if (backlog_lets_pass(g, &arrival->append))
+		follower_take(g, arrival);
+	else
+		backlog_add(g, arrival);
 }
 
 void
@@ -171,20 +190,26 @@ decode_from_leader(const struct raft *g, const struct raft_message *m, struct wi
 void
 follower_catchup(struct raft *g, uint64_t token, const struct raft_message *m)
 {
+	struct raft_arrival arrival = { .channel = CHANNEL_CATCHUP, .token = token, .reply = m->reply };
+
+	if (decode_from_leader(g, m, &arrival.append))
+		receive(g, &arrival);
+}
+
+static void
+take_catchup(struct raft *g, uint64_t token, const struct wire_append *a, struct str reply)
+{
 	struct raft_snapshot *s;
-	struct wire_append a;
 	uint64_t reached;
 
-	if (!decode_from_leader(g, m, &a))
-		return;
-	if (snapshot_receive(&a, &s)) {
+	if (snapshot_receive(a, &s)) {
 		if (s != NULL)
 			snapshot_catch_up(g, s);
-		reached = a.previous.index;
-	} else if (!space_refuses(g, &a) && store(g, &a)) {
-		reached = end_of(&a).index;
-		if (str_starts(m->reply, STR("$NRG.CP.")))
-			acknowledge(g, m->reply, end_of(&a), ACK_STORED);
+		reached = a->previous.index;
+	} else if (!space_awaits_snapshot(g) && store(g, a)) {
+		reached = end_of(a).index;
+		if (str_starts(reply, STR("$NRG.CP.")))
+			acknowledge(g, reply, end_of(a), ACK_STORED);
 	} else {
 		return;
 	}
@@ -237,6 +262,7 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 		g->leader_since = g->host->now;
 		g->term_start = end_of(a).index;
 		g->election.attempts = 0;
+		g->election.abstains_until = 0;
 		FOR_PEERS(p, g)
 			p->refutes = false;
 		/* This precedes any catch-up request, so the leader's answer arrives before a
@@ -294,22 +320,28 @@ follower_append(struct raft *g, const struct raft_message *m)
 	follow(g, leader, &a);
 	if (lag < MIN(LAG_UNKNOWN, a.commit))
 		compaction_secure(g, a.commit - lag);
-	if (g->host->written > g->host->synced + MAX(g->host->memory_budget / UNSYNCED_PART, UNSYNCED_LEAST))
-		return; /* our disk lags: drop the entry and catch up later, with flow control */
-	if (space_skips(g, &a)) {
-		shorten_log(g, &a, m->reply);
+	receive(g, &(struct raft_arrival){ .channel = CHANNEL_APPEND, .append = a, .reply = m->reply, .native = native });
+}
+
+static void
+take_broadcast(struct raft *g, const struct wire_append *a, struct str reply, bool native)
+{
+	struct raft_peer *leader = members_find(g, g->leader);
+
+	if (space_skips(g, a)) {
+		shorten_log(g, a, reply);
 		return;
 	}
 	/* Ask before the log is full, so that the leader need not hold messages back for us. */
 	if (g->incomplete && space_is_half_used(g))
-		ask_snapshot(g, m->reply);
-	if (!store(g, &a)) {
-		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))
-			ask_catchup(g, &a, m->reply);
+		ask_snapshot(g, reply);
+	if (!store(g, a)) {
+		if (!g->diverged && reply.n > 0 && !catchup_is_running(g, leader, native))
+			ask_catchup(g, a, reply);
 		return;
 	}
 	/* Either the append was delayed, or the leader lacks committed entries. */
-	if (end_of(&a).index < g->commit) {
+	if (end_of(a).index < g->commit) {
 		if (native)
 			remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->commit });
 		return;
@@ -319,9 +351,18 @@ follower_append(struct raft *g, const struct raft_message *m)
 	if (g->doubt && !native)
 		follower_end_doubt(g);
 	end_doubt_if_refilled(g, leader);
-	acknowledge(g, m->reply, end_of(&a), ACK_STORED);
-	if (a.control)
-		transfer_received(g, &a);
+	acknowledge(g, reply, end_of(a), ACK_STORED);
+	if (a->control)
+		transfer_received(g, a);
+}
+
+void
+follower_take(struct raft *g, const struct raft_arrival *arrival)
+{
+	if (arrival->channel == CHANNEL_CATCHUP)
+		take_catchup(g, arrival->token, &arrival->append, arrival->reply);
+	else
+		take_broadcast(g, &arrival->append, arrival->reply, arrival->native);
 }
 
 /* ---- signals of the leader ---- */

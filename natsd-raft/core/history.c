@@ -52,7 +52,7 @@ own_identity(const struct raft *g)
 static bool
 has_assets(const struct raft *g)
 {
-	if (g->snapshot->at.index > g->history.vacant_at || g->lead.batch != NULL || (follows(g) && g->history.leader_has_assets))
+	if (g->snapshot->at.index > g->history.vacant_at || g->lead.batch != NULL || g->backlog.count > 0 || (follows(g) && g->history.leader_has_assets))
 		return (true);
 	for (uint64_t i = g->history.vacant_at + 1; i <= g->log.last.index; i++)
 		if (!raft_entry(g, i)->control)

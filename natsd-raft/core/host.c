@@ -39,6 +39,7 @@ raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t s
 	h->id = peer_of_name(name);
 	TAILQ_INIT(&h->touched);
 	TAILQ_INIT(&h->unsynced);
+	TAILQ_INIT(&h->backlogged);
 	h->timers = must_have(wheel_new(mono_of(now)));
 	h->patience = PATIENCE;
 	h->memory_budget = RAFT_MEMORY_BUDGET;
@@ -108,6 +109,7 @@ raft_flush(struct raft_host *h)
 	if (h->open_group != NULL)
 		history_announce(h->open_group);
 	wheel_run(h->timers, mono_of(h->now), on_timer, NULL);
+	backlog_run(h);
 	while ((g = TAILQ_FIRST(&h->touched)) != NULL) {
 		entries_synced(g);
 		if (g->role == RAFT_LEADER)
@@ -124,6 +126,8 @@ raft_flush(struct raft_host *h)
 	}
 	if (h->scratch.size > SCRATCH_KEEP)
 		buf_free(&h->scratch);
+	if (backlog_is_ready(h))
+		return (h->now);
 	return (wheel_next(h->timers, &next) ? MIN(h->pulse_at, next.ns / NS_PER_MS) : h->pulse_at);
 }
 
@@ -255,6 +259,8 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 	else if (g->role == RAFT_LEADER && s->type == SIGNAL_END_ASK)
 		remote_signal(g, from,
 		    (struct wire_signal){ .type = SIGNAL_END, .index = g->log.last.index, .value = s->value });
+	else if (g->role == RAFT_LEADER && s->type == SIGNAL_NO_ROOM)
+		blockage_refused(g, from, s->index);
 	else if (s->from == g->leader)
 		follower_signal(g, from, s);
 }

@@ -73,7 +73,7 @@ transfer_continue(struct raft *g)
 
 	if (p == g->self) /* no preference */
 		p = best_member(g);
-	if (is_eligible(g, p) && p->round == g->lead.round && p->match == g->log.last.index &&
+	if (is_eligible(g, p) && p->round == g->lead.round && p->match == raft_last_accepted(g) &&
 	    (g->host->disk_failed ? g->commit : raft_applicable(g)) == g->log.last.index)
 		hand_over(g, p);
 	else if (g->host->now >= g->lead.transfer_until || g->members == 1)

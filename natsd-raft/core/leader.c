@@ -46,19 +46,26 @@ leader_begin(struct raft *g)
 }
 
 void
+leader_discard_proposals(struct raft *g)
+{
+	backlog_discard(g);
+	free(g->lead.batch);
+	g->lead.batch = NULL;
+}
+
+void
 leader_end(struct raft *g)
 {
 	FOR_PEERS(p, g) {
 		feed_end(p);
-		p->match = p->complete = p->round = p->vouch_round = 0;
+		p->match = p->complete = p->round = p->vouch_round = p->refused = 0;
 		p->doubt = false;
 		p->lacks = RESOURCE_NONE;
 	}
 	g->lead.shortage.resource = RESOURCE_NONE;
 	g->lead.congested_at = 0;
 	g->lead.snapshot_wanted = false;
-	free(g->lead.batch);
-	g->lead.batch = NULL;
+	leader_discard_proposals(g);
 	g->lead.successor = 0;
 	raft_forget_reads(g);
 }
@@ -128,19 +135,47 @@ send_heartbeat(struct raft *g)
 }
 
 void
-leader_seal(struct raft *g)
+leader_send(struct raft *g, struct raft_entry *e, uint16_t count)
+{
+	g->lead.busy = true;
+	write_head(g, e->bytes, count);
+	broadcast(g, bytes_of(e->bytes, e->size), true);
+	entries_store(g, e);
+}
+
+/* The collected proposals become an entry, as soon as the disk admits it. */
+static void
+close_batch(struct raft *g)
 {
 	struct raft_entry *e = g->lead.batch;
+	struct wire_append a;
 
 	if (e == NULL)
 		return;
 	g->lead.batch = NULL;
-	g->lead.busy = true;
 	e = must_have(realloc(e, sizeof(*e) + e->size + 1));
-	write_head(g, e->bytes, g->lead.batch_count);
 	e->bytes[e->size++] = 0;
-	broadcast(g, bytes_of(e->bytes, e->size), true);
-	entries_store(g, e);
+	a = (struct wire_append){ .term = g->term, .count = g->lead.batch_count, .items = raft_entry_items(e), .control = e->control };
+	if (backlog_lets_pass(g, &a)) {
+		leader_send(g, e, a.count);
+		return;
+	}
+	backlog_add(g, &(struct raft_arrival){ .channel = CHANNEL_PROPOSE, .append = a });
+	free(e);
+}
+
+void
+leader_seal(struct raft *g)
+{
+	close_batch(g);
+	while (g->backlog.count > 0)
+		backlog_release_first(g);
+}
+
+uint64_t
+raft_last_accepted(const struct raft *g)
+{
+	return (g->log.last.index + (g->role == RAFT_LEADER ? g->backlog.count + (g->lead.batch != NULL) : 0));
 }
 
 static void
@@ -166,7 +201,7 @@ batch_add(struct raft *g, const struct wire_item *item)
 	e->control |= item->type >= ITEM_MEMBERS && item->type <= ITEM_TRANSFER;
 	g->lead.batch = e;
 	g->lead.batch_count++;
-	g->lead.commit.awaited = g->log.last.index + 1;
+	g->lead.commit.awaited = raft_last_accepted(g);
 }
 
 void
@@ -192,9 +227,9 @@ raft_propose(struct raft *g, const struct wire_item *item)
 	}
 	if (g->lead.batch != NULL && (g->lead.batch->size + item->data.n > BATCH_BYTES ||
 	    g->lead.batch_count == BATCH_ITEMS))
-		leader_seal(g);
+		close_batch(g);
 	batch_add(g, item);
-	return (g->log.last.index + 1);
+	return (raft_last_accepted(g));
 }
 
 uint64_t
@@ -286,7 +321,9 @@ leader_flush(struct raft *g)
 	confirm_flush(g);
 	space_review(g);
 	/* A new entry would wait for the sync in progress, so it may as well grow until then. */
-	if (g->log.durable == g->log.last.index || g->lead.successor != 0)
+	if ((g->log.durable == g->log.last.index && g->backlog.count == 0) || g->lead.successor != 0)
+		close_batch(g);
+	if (g->host->disk_failed && g->lead.successor != 0) /* only the followers can still commit the backlog */
 		leader_seal(g);
 	if (g->mode.open) {
 		admit_newcomers(g);
@@ -408,7 +445,7 @@ leader_timeout(struct raft *g)
 	entries_trim(g);
 	g->lead.commit.shown = g->commit;
 	g->lead.commit.next_at = g->host->now + WITHHELD_MS;
-	if (g->lead.batch == NULL && may_sleep(g)) {
+	if (raft_last_accepted(g) == g->log.last.index && may_sleep(g)) {
 		remote_signal_all(g,
 		    (struct wire_signal){ .type = SIGNAL_SLEEP, .index = g->commit });
 		state_write_commit(g);

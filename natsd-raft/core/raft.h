@@ -69,6 +69,7 @@ struct raft_host {
 	int64_t now; /* all times are milliseconds above 0; the caller keeps it up to date */
 	/* Bytes that the log can still write on a full disk; the caller keeps it up to date. */
 	uint64_t reserve_bytes;
+	bool reserve_grows; /* the caller is enlarging the reserve for the logs and backlogs */
 	/* `now` on the server's clock (server_clock.h), in ns; the caller keeps it up to date. */
 	int64_t clock;
 	int64_t pulse_at;
@@ -78,12 +79,12 @@ struct raft_host {
 	struct wheel *timers;
 	struct id_table groups;	 /* the started groups, by raft_key() */
 	struct id_table remotes; /* by server id */
-	TAILQ_HEAD(, raft) touched, unsynced;
+	TAILQ_HEAD(, raft) touched, unsynced, backlogged;
 	uint64_t written, synced; /* byte positions of the last queued and last durable record */
 	bool disk_failed; /* no sync is expected; the caller keeps it up to date */
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
-	size_t log_bytes, snapshot_bytes; /* totals over all groups */
+	size_t log_bytes, snapshot_bytes, backlog_bytes; /* totals over all groups */
 	uint64_t memory_budget; /* bytes for all logs; the caller may lower it */
 	uint64_t free_bytes;   /* free disk space; the caller keeps it up to date */
 	uint64_t free_as_of;   /* the value of `synced` when free_bytes was measured */
@@ -141,6 +142,8 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	uint64_t goal;	/* the peer has caught up once `match` reaches this index */
 	uint64_t round; /* the latest heartbeat round that the peer answered */
 	uint64_t vouch_round;
+	uint64_t refused;   /* the last index for which the peer had no disk space; 0: none */
+	int64_t refused_at; /* when it first refused that index */
 	struct raft_feed *feed; /* the catch-up that we are sending to the peer; NULL: none */
 };
 
@@ -273,6 +276,7 @@ struct raft {
 		/* When to found a new meta group, unless a server with a log appears first; 0: not
 		 * planned. */
 		int64_t founding_at;
+		int64_t abstains_until; /* no campaign before this time; see blockage.c */
 	} election;
 
 	struct { /* used while entries may have been lost, but term and vote are intact */
@@ -289,6 +293,12 @@ struct raft {
 		int64_t progress_at, snapshot_asked;
 		struct raft_download *download;
 	} catchup;
+
+	struct { /* entries that wait for the disk before they join the log; see backlog.c */
+		STAILQ_HEAD(, raft_waiting) entries;
+		size_t count;
+		TAILQ_ENTRY(raft) link; /* in the host's `backlogged`, unless count is 0 */
+	} backlog;
 
 	struct {
 		struct raft_entry *batch; /* the next entry, still collecting proposals */
@@ -375,6 +385,8 @@ void raft_touch(struct raft *); /* the next raft_flush() calls changed() for the
  * proposal of that term is refused too.  Followers may hear of an unawaited item's commit up to 40 ms later. */
 uint64_t raft_propose(struct raft *, const struct wire_item *);
 uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
+/* raft_last_accepted - the log's last index, once all accepted proposals have become entries. */
+uint64_t raft_last_accepted(const struct raft *);
 void raft_forward(struct raft *, struct str proposal); /* sends the proposal to the leader */
 
 /* raft_read - asks for an index from which on the applied state is linearizable.  There is no

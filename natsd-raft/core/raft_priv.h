@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include "common/disk/space_level.h"
 #include "natsd-raft/core/raft.h"
 
 #define HEARTBEAT_MS 1000
@@ -36,6 +37,26 @@ struct raft_feed {
 	int64_t active;
 	struct raft_snapshot *snapshot; /* being sent in chunks; NULL: entries are being sent */
 };
+
+struct raft_arrival { /* an append on its way into the log */
+	enum wire_channel channel; /* APPEND or CATCHUP on a follower, PROPOSE on the leader */
+	bool native;		   /* APPEND: the sender is a natsd */
+	uint64_t token;		   /* CATCHUP: the token of our request */
+	struct wire_append append;
+	struct str reply;
+};
+
+/* backlog.c */
+bool backlog_lets_pass(const struct raft *, const struct wire_append *); /* else it must be added */
+void backlog_add(struct raft *, const struct raft_arrival *); /* copies the arrival */
+void backlog_release_first(struct raft *); /* into the log, without asking space.c */
+void backlog_discard(struct raft *);
+bool backlog_is_ready(const struct raft_host *); /* backlog_run() has work */
+void backlog_run(struct raft_host *);
+
+/* blockage.c */
+void blockage_refused(struct raft *, struct raft_peer *, uint64_t index); /* on SIGNAL_NO_ROOM */
+uint64_t blockage_last_kept(const struct raft *); /* the last index that a resigning leader keeps */
 
 /* host.c */
 uint64_t host_token(struct raft_host *); /* random, below 2^48 and not 0 */
@@ -128,6 +149,7 @@ void follower_append(struct raft *, const struct raft_message *);
 void follower_catchup(struct raft *, uint64_t token, const struct raft_message *);
 void follower_snapshot(struct raft *, const struct raft_message *);
 void follower_signal(struct raft *, struct raft_peer *leader, const struct wire_signal *);
+void follower_take(struct raft *, const struct raft_arrival *); /* stores and answers an append */
 void follower_end_catchup(struct raft *);
 void follower_end_doubt(struct raft *);
 void follower_wake(struct raft *);
@@ -139,7 +161,10 @@ void leader_end(struct raft *);
 void leader_append(struct raft *, const struct wire_item *);
 void leader_wake(struct raft *); /* ends the group's sleep and schedules a heartbeat */
 void leader_timeout(struct raft *);
-void leader_seal(struct raft *); /* the waiting proposals become an entry */
+void leader_seal(struct raft *); /* all accepted proposals become entries at once */
+/* Broadcasts and stores an entry of `count` items, and takes it over. */
+void leader_send(struct raft *, struct raft_entry *, uint16_t count);
+void leader_discard_proposals(struct raft *); /* those not yet in the log; the term must then end */
 void leader_flush(struct raft *);
 void leader_ack(struct raft *, uint64_t token, const struct raft_message *);
 void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);
@@ -204,8 +229,12 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 /* space.c */
 /* Whether this follower ignores a broadcast append for lack of memory or disk space. */
 bool space_skips(struct raft *, const struct wire_append *);
-/* Whether this follower ignores an entry of a catch-up for lack of memory or disk space. */
-bool space_refuses(const struct raft *, const struct wire_append *);
+/* Whether this follower, short of space, ignores a catch-up because it expects a snapshot. */
+bool space_awaits_snapshot(const struct raft *);
+/* Whether the append's entry may be written now, after a sync, or not while the disk is so full. */
+enum space_rule space_admits(const struct raft *, const struct wire_append *);
+/* The unsynced bytes of all groups at which this group's entries begin to wait. */
+uint64_t space_window(const struct raft *);
 /* The shortage that this follower reports, so that its leader does not rely on it for new
  * messages. */
 enum raft_resource space_lacking(const struct raft *);

@@ -13,18 +13,22 @@
  * A server whose disk is full says so with its pulse, and counts as overfull in all groups.  Otherwise a leader would append
  * messages that its majority cannot take, and they would hold up every later entry, including that of a purge.
  *
- * The log must not take the space that an owner with a full disk needs to recover, nor that for a purge's entry.
+ * Another program can fill the disk at any moment.  So the unsynced entries of all groups stay within
+ * a *window* that the log's reserve can take, and further ones wait in backlog.c.  An entry is refused
+ * if it would take the space that a purge's entry, a snapshot or a restart needs.
  */
 #include "config.h"
 
-#include "common/disk/space_level.h"
 #include "natsd-raft/core/raft_priv.h"
 
-#define FREE_PART 8u /* for all logs; the journal may hold each entry several times */
+#define FREE_PART 8u /* all logs get this fraction of the free space; the journal holds copies too */
 #define BUDGET_LEAST ((uint64_t)1 << 20)
 #define SHARE_LEAST ((uint64_t)64 << 10)
 #define REMOVAL_BYTES 4096u /* an entry with purges or deletions is no larger */
-#define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS) /* after the last commit; a nats-server takes no snapshot on request */
+#define WINDOW_PART 8u /* the window is this fraction of the reserve */
+#define REMOVALS_ROOM (GROUP_RESERVE_BYTES / 4) /* bytes of the reserve that large entries leave free */
+/* How long a follower waits for a snapshot after the leader's last commit.  A nats-server makes none on request. */
+#define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS)
 
 static uint64_t
 disk_budget(const struct raft_host *h)
@@ -83,30 +87,37 @@ is_short_of_memory(const struct raft *g)
 }
 
 /*
- * Whether a write may begin that has to leave so much free space.  That does not show what is still to be written, and commits may
- * leave half of a segment unused.  A new generation of the journal, as at each start, copies all logs.
+ * The disk as it will be when the journal has reached `position`.  Bytes since the last measurement count twice, because
+ * commits may leave half of a segment unused.  A new generation of the journal, as at each start, copies all logs.
  */
-static bool
-disk_takes(const struct raft_host *h, enum space_use use, uint64_t margin)
+static struct space_gauge
+gauge_at(const struct raft_host *h, uint64_t position, uint64_t margin)
 {
-	uint64_t unwritten = 2 * (h->written - MIN(h->free_as_of, h->written));
-	struct space_gauge gauge = { .free = h->free_bytes, .reserve = h->reserve_bytes, .margin = margin + unwritten,
-		.for_removals = h->log_bytes + unwritten };
+	uint64_t unmeasured = 2 * (position - MIN(h->free_as_of, position));
 
+	return ((struct space_gauge){ .free = h->free_bytes, .reserve = h->reserve_bytes, .margin = margin + unmeasured,
+	    .for_removals = h->log_bytes + unmeasured });
+}
+
+static bool
+disk_takes(struct space_gauge gauge, enum space_use use)
+{
 	return (space_rule(space_level(&gauge), use) == SPACE_GO);
 }
 
 bool
 space_is_full(const struct raft_host *h)
 {
-	return (!disk_takes(h, USE_MESSAGE, h->spared_bytes / 3));
+	return (!disk_takes(gauge_at(h, h->written, h->spared_bytes / 3), USE_MESSAGE));
 }
 
 static bool
 is_short_of_space(const struct raft *g)
 {
+	const struct raft_host *h = g->host;
+
 	return (is_short_of_memory(g) ||
-	    (raft_exhausted(g) == RESOURCE_DISK && !disk_takes(g->host, USE_MESSAGE, g->host->spared_bytes + g->host->log_bytes)));
+	    (raft_exhausted(g) == RESOURCE_DISK && !disk_takes(gauge_at(h, h->written, h->spared_bytes + h->log_bytes), USE_MESSAGE)));
 }
 
 static bool
@@ -115,20 +126,52 @@ awaits_snapshot(const struct raft *g)
 	return (g->leader_commit > g->log.last.index && is_within(g, g->leader_commit_at, SNAPSHOT_WAIT_MS));
 }
 
-/* The journal writes in order, so an entry that does not fit would block the snapshot that frees this log's space.
- * A short log goes on catching up into the reserve, since the entry of a purge may follow. */
-static bool
-would_block_journal(const struct raft *g, const struct wire_append *a)
+bool
+space_awaits_snapshot(const struct raft *g)
 {
-	enum space_use use = a->items.n <= REMOVAL_BYTES ? USE_REMOVAL : g->log.bytes > g->host->spared_bytes ? USE_MESSAGE : USE_PROGRESS;
-
-	return (!disk_takes(g->host, use, g->host->spared_bytes / 3 + a->items.n));
+	return (is_short_of_space(g) && awaits_snapshot(g));
 }
 
-bool
-space_refuses(const struct raft *g, const struct wire_append *a)
+/* Messages may go into the reserve, since the entry of a purge may follow them; but not those of a follower whose log is long. */
+static enum space_use
+use_of(const struct raft *g, size_t entry_bytes)
 {
-	return (is_short_of_space(g) && (awaits_snapshot(g) || would_block_journal(g, a)));
+	if (entry_bytes <= REMOVAL_BYTES)
+		return (USE_REMOVAL);
+	return (g->role != RAFT_LEADER && g->log.bytes > g->host->spared_bytes && is_short_of_space(g) ? USE_MESSAGE : USE_PROGRESS);
+}
+
+/* An entry needs its space twice: now, and for its copy in the next generation. */
+static bool
+entry_fits(const struct raft *g, size_t bytes, uint64_t position)
+{
+	struct space_gauge gauge = gauge_at(g->host, position, g->host->spared_bytes / 3 + bytes);
+
+	gauge.for_removals += 2 * (uint64_t)bytes + REMOVALS_ROOM;
+	return (disk_takes(gauge, use_of(g, bytes)));
+}
+
+uint64_t
+space_window(const struct raft *g)
+{
+	if (g->mode.in_memory || g->host->free_bytes == UINT64_MAX)
+		return (UINT64_MAX);
+	return (MAX(g->host->reserve_bytes, GROUP_RESERVE_BYTES) / WINDOW_PART);
+}
+
+enum space_rule
+space_admits(const struct raft *g, const struct wire_append *a)
+{
+	const struct raft_host *h = g->host;
+	uint64_t unsynced = h->written - MIN(h->synced, h->written), window = space_window(g);
+
+	if (g->mode.in_memory || a->count == 0 || a->control)
+		return (SPACE_GO);
+	if (!entry_fits(g, a->items.n, h->synced))
+		return (SPACE_REFUSE);
+	if (unsynced >= window || (a->items.n > window && h->reserve_grows) || !entry_fits(g, a->items.n, h->written))
+		return (SPACE_WAIT);
+	return (SPACE_GO);
 }
 
 /* A follower pauses while the leader commits without it.  When commits cease, a heartbeat makes it catch up. */

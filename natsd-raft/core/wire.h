@@ -183,6 +183,7 @@ enum {
 	SIGNAL_FORKED = 12, /* reply to LINEAGE: the leader's nonce differs, so the logs diverged */
 	SIGNAL_KIN = 13,      /* reply to LINEAGE: the meta leader has the same nonce */
 	SIGNAL_FULL = 14,     /* before each pulse, while the sender's disk has no room for new messages */
+	SIGNAL_NO_ROOM = 15,  /* from a follower: its disk has no room for the entry at `index` */
 };
 
 struct wire_signal {

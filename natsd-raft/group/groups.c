@@ -240,7 +240,7 @@ measure_space(struct groups *gs)
 	struct raft_host *h = gs->host;
 
 	if (h->now - gs->space_at < SPACE_MS && h->synced - h->free_as_of <= h->free_bytes / SPACE_PART &&
-	    !raft_store_uses_reserve(gs->store))
+	    h->backlog_bytes == 0 && !raft_store_uses_reserve(gs->store))
 		return;
 	gs->space_at = h->now;
 	h->free_as_of = h->synced;

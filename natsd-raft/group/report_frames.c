@@ -119,7 +119,7 @@ static uint64_t
 encode_status(struct wr *out, const struct groups *gs, const struct group *g, bool progress)
 {
 	const struct raft *r = g->raft;
-	uint64_t last = r->log.last.index + (r->lead.batch != NULL);
+	uint64_t last = raft_last_accepted(r);
 	struct group_peer peer;
 
 	out->at = out->start;

@@ -8,11 +8,11 @@
 #include "natsd-raft/log/log_reserve.h"
 
 #define LEAST_BYTES GROUP_RESERVE_BYTES /* a few small segments, and the logs' least budget */
-#define FREE_PART 8u			/* of the free space that it takes at most, beyond that */
+#define FREE_PART 8u			/* a larger reserve takes at most this fraction of the free space */
 #define REVIEW_MS 10000
 #define WORK_MS 100
 
-/* Every release refuses a log whose witness cannot be read. */
+/* The journal's file `synced` is the guard, since every release refuses a log in which it cannot read that file. */
 int
 log_reserve_open(struct log_reserve *r, struct disk *below, struct err *e)
 {
@@ -20,19 +20,37 @@ log_reserve_open(struct log_reserve *r, struct disk *below, struct err *e)
 	return (reserve_open(r->disk, DISK_ROOT, &(struct reserve_options){ .guard = JOURNAL_WITNESS }, e));
 }
 
-/* Entries that are not synced yet may need it once, and the images of a start again. */
+/* The reserve takes the held bytes twice: as entries that are not synced yet, and as their copies at a start. */
+static uint64_t
+size_for(uint64_t held_bytes, uint64_t present_size, uint64_t free_bytes)
+{
+	uint64_t bytes = LEAST_BYTES;
+
+	while (bytes < LEAST_BYTES / 2 + 2 * held_bytes && 2 * bytes <= MAX(present_size, free_bytes / FREE_PART))
+		bytes *= 2;
+	return (bytes);
+}
+
+bool
+log_reserve_will_grow(struct log_reserve *r, uint64_t held_bytes, uint64_t free_bytes)
+{
+	struct reserve_status status = reserve_status(r->disk);
+	uint64_t bytes = size_for(held_bytes, status.bytes, free_bytes);
+
+	return (status.used == 0 && !r->resize_failed && bytes > status.bytes && bytes - status.bytes <= free_bytes);
+}
+
 bool
 log_reserve_wants_work(struct log_reserve *r, uint64_t held_bytes, uint64_t free_bytes, int64_t now_ms)
 {
 	struct reserve_status status = reserve_status(r->disk);
 	bool is_review = now_ms >= r->review_at;
-	uint64_t bytes = LEAST_BYTES;
+	uint64_t bytes;
 
 	r->peak = MAX(r->peak, held_bytes);
-	if (now_ms < r->work_at)
+	if (now_ms < r->work_at && !log_reserve_will_grow(r, held_bytes, free_bytes))
 		return (false);
-	while (bytes < LEAST_BYTES / 2 + 2 * r->peak && 2 * bytes <= MAX(status.bytes, free_bytes / FREE_PART))
-		bytes *= 2;
+	bytes = size_for(r->peak, status.bytes, free_bytes);
 	r->wanted = is_review ? bytes : MAX(bytes, status.bytes);
 	if (is_review) {
 		r->review_at = now_ms + REVIEW_MS;
@@ -48,11 +66,13 @@ void
 log_reserve_work(void *log_reserve)
 {
 	struct log_reserve *r = log_reserve;
+	struct reserve_status before = reserve_status(r->disk);
+	uint64_t wanted = r->wanted;
 
-	if (reserve_status(r->disk).used > 0)
+	if (before.used > 0)
 		(void)reserve_drain(r->disk, NULL);
-	else if (r->wanted != 0)
-		(void)reserve_resize(r->disk, r->wanted, NULL);
+	else if (wanted != 0 && wanted != before.bytes)
+		r->resize_failed = reserve_resize(r->disk, wanted, NULL) != 0 || reserve_status(r->disk).bytes == before.bytes;
 }
 
 void

@@ -12,18 +12,21 @@
 #include "common/journal/journal.h"
 
 struct log_reserve {
-	struct disk *disk; /* for the journal */
-	_Atomic uint64_t wanted; /* bytes of its file */
-	uint64_t peak;		 /* that the groups have held since the last review */
-	int64_t review_at, work_at; /* in ms */
+	struct disk *disk; /* the journal writes through this one */
+	_Atomic uint64_t wanted; /* the size that the journal's thread is to give the reserve */
+	atomic_bool resize_failed; /* its last attempt changed nothing */
+	uint64_t peak;		 /* the most bytes that the groups have held since the last review */
+	int64_t review_at, work_at; /* when the reserve may next shrink, and when work is next retried; in ms */
 };
 
 /*
  * log_reserve_open - `below` stays the caller's.  -1: the reason; log_reserve_free is still due.
- * log_reserve_wants_work - in each turn, with the bytes that the groups hold and that the disk has free.
- * log_reserve_work - on the journal's thread, after that has said true.
+ * log_reserve_will_grow - the reserve is too small for the bytes that the groups hold, and is expected to grow soon.
+ * log_reserve_wants_work - call it in each turn, with the bytes that the groups hold and that the disk has free.
+ * log_reserve_work - resizes or drains the reserve.  On the journal's thread, after log_reserve_wants_work returned true.
  */
 int log_reserve_open(struct log_reserve *, struct disk *below, struct err *);
+bool log_reserve_will_grow(struct log_reserve *, uint64_t held_bytes, uint64_t free_bytes);
 bool log_reserve_wants_work(struct log_reserve *, uint64_t held_bytes, uint64_t free_bytes, int64_t now_ms);
 void log_reserve_work(void *log_reserve);
 void log_reserve_free(struct log_reserve *);

@@ -254,7 +254,7 @@ raft_store_submit(struct raft_store *s)
 		s->review_at = s->host->now + REVIEW_MS;
 		journal_trim(s->spool.journal);
 	}
-	if (log_reserve_wants_work(&s->reserve, held_bytes(s), s->host->free_bytes, s->host->now))
+	if (log_reserve_wants_work(&s->reserve, held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes, s->host->now))
 		journal_want_upkeep(s->spool.journal);
 	journal_be_frugal(s->spool.journal, crowds_disk(s));
 	if (s->generation.complete && (generation_is_due(s) || (review && is_oversized(s))))
@@ -279,6 +279,7 @@ raft_store_measure(struct raft_store *s)
 {
 	if (disk_space(s->reserve.disk, DISK_ROOT, &s->host->free_bytes) != 0)
 		s->host->free_bytes = UINT64_MAX;
+	s->host->reserve_grows = log_reserve_will_grow(&s->reserve, held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes);
 	s->host->reserve_bytes = reserve_status(s->reserve.disk).free;
 }
 

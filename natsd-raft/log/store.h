@@ -69,7 +69,7 @@ uint64_t raft_store_write(void *ctx, struct raft *, uint16_t type, struct str re
 void raft_store_submit(struct raft_store *);
 uint64_t raft_store_synced(struct raft_store *);
 
-/* raft_store_measure - sets the host's free_bytes and reserve_bytes.
+/* raft_store_measure - sets the host's free_bytes, reserve_bytes and reserve_grows.
  * raft_store_uses_reserve - a write has found the disk full.  Measuring then needs no disk access. */
 void raft_store_measure(struct raft_store *);
 bool raft_store_uses_reserve(struct raft_store *);
