@@ -117,13 +117,17 @@ wipe(struct sim *sim)
 	sim_start(target);
 }
 
-/* A few large entries then make a log overfull. */
+/* A few large entries then make a log overfull, are refused, or wait for a sync. */
 static void
 vary_free_space(struct sim *sim)
 {
+	static const uint64_t sizes[] = { 0, 0, UINT64_C(1) << 40, UINT64_MAX };
+
 	FOR_SERVERS(s, sim)
 		if (s->host != NULL && sim_below(sim, 10) == 0) {
-			s->host->free_bytes = sim_below(sim, 2) == 0 ? UINT64_MAX : 0;
+			s->host->free_bytes = sizes[sim_below(sim, 4)];
+			s->host->free_as_of = s->host->synced;
+			s->host->reserve_bytes = sim_below(sim, 2) * 2 * GROUP_RESERVE_BYTES;
 			s->host->memory_budget = sim_below(sim, 2) == 0 ? RAFT_MEMORY_BUDGET : SIM_PROPOSAL_MAX;
 		}
 }

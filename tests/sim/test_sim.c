@@ -322,6 +322,61 @@ START_TEST(a_needed_follower_keeps_room_for_a_snapshot)
 }
 END_TEST
 
+START_TEST(a_burst_reaches_a_disk_no_faster_than_its_reserve_could_take_it)
+{
+	struct sim_server *slow;
+
+	start_three(_i);
+	slow = _i % 2 == 0 ? leader : third;
+	slow->host->free_bytes = UINT64_C(1) << 40;
+	slow->full_until = sim->now + 600;
+	propose_four_megabytes();
+	ck_assert_uint_lt(slow->host->written - slow->host->synced, GROUP_RESERVE_BYTES / 4);
+	sim_run(sim, 500);
+	ck_assert_uint_eq(raft_applicable(slow->raft), raft_last_accepted(leader->raft));
+	ck_assert_uint_gt(slow->raft->log.bytes, 4000000);
+}
+END_TEST
+
+/* The small entry of commit_one() stands for a purge. */
+START_TEST(entries_that_no_majority_has_room_for_block_no_later_one)
+{
+	start_three(_i);
+	second->host->free_bytes = third->host->free_bytes = 0;
+	if (_i % 3 == 1)
+		sim_crash(second);
+	propose_four_megabytes();
+	if (_i % 3 == 2) {
+		sim_crash(leader);
+		sim_start(leader);
+	}
+	sim_run(sim, 6000);
+	leader = sim_leader(sim);
+	commit_one();
+	ck_assert_uint_lt(leader->raft->log.bytes, 100000);
+}
+END_TEST
+
+/* The leader has committed the entry with the second server, and forgets that in its crash. */
+START_TEST(a_blocked_leader_keeps_the_entries_of_an_earlier_term)
+{
+	uint64_t index;
+
+	start_three(_i);
+	third->host->free_bytes = 0;
+	sim->proposal_bytes = 100000;
+	index = sim_propose(leader);
+	sim_run(sim, 100);
+	ck_assert_uint_eq(sim->commit, index);
+	sim_crash(second);
+	sim_crash(leader);
+	sim_start(leader);
+	sim_run(sim, 20000);
+	ck_assert_uint_lt(leader->raft->commit, index);
+	ck_assert_uint_gt(raft_entry(leader->raft, index)->size, 100000);
+}
+END_TEST
+
 /* The second has installed a snapshot, and is needed.  The third is cut off, and alone has that snapshot's entries. */
 static void
 depend_on_an_incomplete_member(int seed)
@@ -747,6 +802,9 @@ UNIT_MAIN("sim",
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
+	SCRIPT(a_burst_reaches_a_disk_no_faster_than_its_reserve_could_take_it);
+	SCRIPT(entries_that_no_majority_has_room_for_block_no_later_one);
+	SCRIPT(a_blocked_leader_keeps_the_entries_of_an_earlier_term);
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
 	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);

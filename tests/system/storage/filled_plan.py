@@ -75,6 +75,8 @@ class Plan:
 		self.rounds = [self.draw_round(filler)]
 		if self.odds(0.3):
 			self.rounds.append(self.draw_round(pick(["once", "continuous"] + ([] if spacious else ["streams"]))))
+		# Bytes that are published at once when another program has just filled the volumes.  Its own generator keeps pinned seeds as they are.
+		self.flood = random.Random(f"flood {seed}").choice([0, 3, 8]) * MIB
 
 	def odds(self, probability):
 		return self.chance.random() < probability

@@ -80,6 +80,8 @@ class History:
 		else:
 			self.note(f"another program fills the volume: {filler}")
 			self.site.start_filler(filler == "continuous")
+			if self.plan.flood:
+				self.note(f"a flood of publishes: {dict(self.burst(self.probe, self.plan.flood))}")
 		self.take_steps(["publish", "repeat-ids"])
 
 	def fill_by_busy_streams(self):
