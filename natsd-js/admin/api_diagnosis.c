@@ -102,13 +102,13 @@ take_room(const struct api_call *c, bool fault)
 	struct control *control = c->js->cluster->control;
 	size_t bytes = REQUEST_BYTES + c->rq->msg.payload.n;
 
-	if (c->js->now >= control->stood_by.until) {
-		control->stood_by.until = c->js->now + NS_PER_S;
-		control->stood_by.bytes = 0;
+	if (c->js->now >= control->kept_diagnoses.until) {
+		control->kept_diagnoses.until = c->js->now + NS_PER_S;
+		control->kept_diagnoses.bytes = 0;
 	}
-	if (control->stood_by.bytes + bytes > (fault ? KEPT_BYTES : KEPT_BYTES / 2))
+	if (control->kept_diagnoses.bytes + bytes > (fault ? KEPT_BYTES : KEPT_BYTES / 2))
 		return (false);
-	control->stood_by.bytes += bytes;
+	control->kept_diagnoses.bytes += bytes;
 	return (true);
 }
 

@@ -78,7 +78,7 @@ cluster_client(const struct request *rq)
 static bool
 may_lead(const struct request *rq, const struct group *g)
 {
-	return (group_is_elected(g) || (g->id != 0 && !rq->untimed && groups_lack_election(rq->js)));
+	return (group_is_elected(g) || (g->id != 0 && !rq->untimed && groups_have_unread_election(rq->js)));
 }
 
 /* Lets a request of an unknown account wait while the account's JWT is fetched.  In operator mode
@@ -377,7 +377,7 @@ cluster_admit(struct api_call *c, enum responder responder)
 	if (responder == SUBSCRIBER || cl->removed || allegiance == ALLEGIANCE_FOREIGN ||
 	    (cl->is_forked && responder != EVERY_SERVER))
 		return (stay_silent(c));
-	if (allegiance == ALLEGIANCE_OPEN && is_change(c->rq))
+	if (allegiance == ALLEGIANCE_UNKNOWN && is_change(c->rq))
 		return (wait_a_moment(c, NULL));
 	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || meta_is_applying(cl))
 		return (wait_a_moment(c, responsible_group(c, responder)));

@@ -207,7 +207,7 @@ admit_restored(const struct js_account *a, struct str name, const struct consume
 static int
 restore_stream(struct api_call *c, struct stream_config **config, struct str resume)
 {
-	static const struct restore_ops ops = { check_restored, admit_restored, host_load_stream, host_is_spreading };
+	static const struct restore_ops ops = { check_restored, admit_restored, host_load_stream, host_restore_awaits };
 
 	if (transfer_may_begin(c) != 0 || !request_claims_space(c->rq, js_account_lane(c->account, *config)))
 		return (-1);

@@ -88,7 +88,7 @@ node_allegiance(struct cluster *cl, uint64_t id)
 		return (ALLEGIANCE_FOREIGN);
 	if ((n->heard_at != 0 && !n->jetstream) || (group_peer(&cl->meta, id)->state & PEER_MEMBER))
 		return (ALLEGIANCE_OURS);
-	return (n->foreign ? ALLEGIANCE_FOREIGN : cl->js->now - n->met_at < INTRODUCTION_NS ? ALLEGIANCE_OPEN : ALLEGIANCE_OURS);
+	return (n->foreign ? ALLEGIANCE_FOREIGN : cl->js->now - n->met_at < INTRODUCTION_NS ? ALLEGIANCE_UNKNOWN : ALLEGIANCE_OURS);
 }
 
 /* ---- events ---- */
@@ -243,7 +243,7 @@ nodes_survey(struct cluster *cl)
 
 /* Whether the limits and usage of any live member of the meta group are still unknown. */
 static bool
-has_strangers(const struct cluster *cl)
+has_undescribed_members(const struct cluster *cl)
 {
 	for (unsigned i = 0; i < cl->meta.peer_count; i++) {
 		const struct group_peer *p = &cl->meta.peers[i];
@@ -264,7 +264,7 @@ nodes_are_known(struct cluster *cl)
 		members += (cl->meta.peers[i].state & PEER_MEMBER) != 0;
 	for (size_t i = 0; (n = id_table_next(&cl->nodes, &i)) != NULL;)
 		answering += n->jetstream && node_is_online(cl, n->id);
-	if (!has_strangers(cl) && members >= answering && members >= cl->meta.status.size) {
+	if (!has_undescribed_members(cl) && members >= answering && members >= cl->meta.status.size) {
 		cl->unknown_since = 0;
 		return (true);
 	}
@@ -302,7 +302,7 @@ nodes_tick(struct cluster *cl)
 	if (founding)
 		correct_size(cl);
 	if (cl->surveyed_at == 0 ||
-	    ((founding || has_strangers(cl)) && cl->js->now - cl->surveyed_at >= SURVEY_NS))
+	    ((founding || has_undescribed_members(cl)) && cl->js->now - cl->surveyed_at >= SURVEY_NS))
 		nodes_survey(cl);
 }
 
@@ -351,7 +351,7 @@ node_may_be_running(const struct cluster *cl, uint64_t id)
 }
 
 bool
-nodes_read_sources(const struct cluster *cl)
+nodes_accept_snapshot_sources(const struct cluster *cl)
 {
 	for (unsigned i = 0; i < cl->meta.peer_count; i++)
 		if (node_of(cl, cl->meta.peers[i].id)->dated)

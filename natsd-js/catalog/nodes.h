@@ -61,15 +61,15 @@ bool node_is_leaving(const struct cluster *, uint64_t id);
 /* node_may_be_running - for the meta leader: whether the server is reachable and has not shut down.
  * Also true in lame duck mode. */
 bool node_may_be_running(const struct cluster *, uint64_t id);
-/* nodes_read_sources - whether stream snapshots may carry source positions: no server is known to
+/* nodes_accept_snapshot_sources - whether stream snapshots may carry source positions: no server is known to
  * be a nats-server before 2.15. */
-bool nodes_read_sources(const struct cluster *);
+bool nodes_accept_snapshot_sources(const struct cluster *);
 struct str cluster_name(const struct cluster *);
 
 /* node_allegiance - whether that server's clients are served by our meta group or by a separately
- * founded one.  ALLEGIANCE_OPEN means not known yet: a non-member that may run JetStream has only
+ * founded one.  ALLEGIANCE_UNKNOWN means not known yet: a non-member that may run JetStream has only
  * just appeared. */
-enum allegiance { ALLEGIANCE_OURS, ALLEGIANCE_OPEN, ALLEGIANCE_FOREIGN };
+enum allegiance { ALLEGIANCE_OURS, ALLEGIANCE_UNKNOWN, ALLEGIANCE_FOREIGN };
 enum allegiance node_allegiance(struct cluster *, uint64_t id);
 
 /* node_local_time - the monotonic time at which that server's clock had this reading, or slightly later.

@@ -231,7 +231,7 @@ keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 /* With interest retention even a small consumer is waited for: until it is assigned, another leader
  * of the stream would remove the messages that it needs. */
 bool
-host_is_spreading(const struct js_consumer *c)
+host_restore_awaits(const struct js_consumer *c)
 {
 	const struct assignment *as;
 

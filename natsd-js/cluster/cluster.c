@@ -73,8 +73,8 @@ ask_members(struct replica *r)
 		return;
 	if (r->consumer == NULL) {
 		host_count_consumers(a);
-		census_tend(r, true);
-	} else if (!r->confirmed && r->stream->replica->log.census_term != 0) {
+		consumer_sets_tend(r, true);
+	} else if (!r->confirmed && r->stream->replica->log.consumers_agreed_term != 0) {
 		replica_confirm(r);
 	}
 }
@@ -85,8 +85,8 @@ ask_members(struct replica *r)
 static void
 do_without_meta_leader(struct cluster *cl)
 {
-	if (cl->recovered && cl->meta.status.leader == 0 && !pass_is_running(cl, PASS_CENSUS))
-		pass_begin(cl, PASS_CENSUS, (struct pass_ops){ .replica = ask_members });
+	if (cl->recovered && cl->meta.status.leader == 0 && !pass_is_running(cl, PASS_CONSUMER_SETS))
+		pass_begin(cl, PASS_CONSUMER_SETS, (struct pass_ops){ .replica = ask_members });
 }
 
 static void
@@ -100,15 +100,15 @@ on_tick(struct timer *t)
 	usage_tick(cl, ++cl->control->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0);
 	nodes_tick(cl);
 	if (cl->has_new_names)
-		STEPS_UNIT(handover_save(cl, false));
+		STEPS_UNIT(restart_state_save(cl, false));
 	watch_fitness(cl);
 	switched_tend(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 0)
 		resign_if_stuck(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 2)
 		do_without_meta_leader(cl);
-	if (cl->control->has_tied_streams)
-		orphans_untie_unserved(cl);
+	if (cl->control->has_unmarked_streams)
+		orphans_mark_unloaded(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->control->has_retries && cl->control->ticks % TICKS_PER_SECOND == 0)
@@ -154,7 +154,7 @@ cluster_start(struct cluster *cl)
 	call_listen(cl->js, &cl->endpoints, &reports, cl, STREAM_ASSIGNMENT "BEHIND");
 	meta_open(cl);
 	nodes_start(cl);
-	handover_load(cl);
+	restart_state_load(cl);
 	usage_start(cl);
 	denials_start(cl);
 	tombstones_start(cl);
@@ -165,7 +165,7 @@ void
 cluster_stop(struct cluster *cl)
 {
 	if (hub_restarting(cl->js->hub))
-		handover_save(cl, true);
+		restart_state_save(cl, true);
 	while (!LIST_EMPTY(&cl->control->awaited))
 		awaited_free(LIST_FIRST(&cl->control->awaited));
 	endpoints_close(&cl->endpoints);

@@ -28,7 +28,7 @@ struct replica;
 
 enum pass_kind {
 	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_FITNESS, PASS_STRAYS, PASS_LOGS,
-	PASS_USAGE, PASS_RETRY, PASS_CENSUS, PASS_RETURN, PASS_LEAVE, PASS_KINDS
+	PASS_USAGE, PASS_RETRY, PASS_CONSUMER_SETS, PASS_RETURN, PASS_LEAVE, PASS_KINDS
 };
 
 /* Callbacks of a pass over many objects (pass_begin).  Exactly one of the first four is set. */
@@ -88,8 +88,8 @@ struct control {
 	/* During a shutdown, the deadline for requests that are still on their way; otherwise 0. */
 	int64_t leaves_by;
 	/* The meta log was lost, and some streams that are not loaded have yet to be marked on disk
-	 * as having lost it (replica_untie_stored). */
-	bool has_tied_streams;
+	 * as having lost it (replica_mark_meta_loss). */
+	bool has_unmarked_streams;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
 	/* Consumers without an assignment could not be registered yet, because their stream was
 	 * busy. */
@@ -107,7 +107,7 @@ struct control {
 	struct { /* Limits the bytes of requests that diagnosis_stand_by keeps in each second. */
 		int64_t until;
 		size_t bytes;
-	} stood_by;
+	} kept_diagnoses;
 	/* A delivery that permissions denied, about to be reported to the consumer's leader. */
 	struct {
 		struct js_account *account; /* NULL: no denial is pending */
@@ -182,11 +182,11 @@ bool meta_is_applying(const struct cluster *);
 
 /* ---- restart_state.c ---- */
 
-void handover_load(struct cluster *);
-void handover_save(struct cluster *, bool stops);
-/* handover_owes_reply - whether this process has to reply to the request in the next item of the
+void restart_state_load(struct cluster *);
+void restart_state_save(struct cluster *, bool stops);
+/* restart_state_owes_reply - whether this process has to reply to the request in the next item of the
  * meta log, because no earlier natsd-js has applied that item. */
-bool handover_owes_reply(const struct cluster *);
+bool restart_state_owes_reply(const struct cluster *);
 
 /* ---- pass.c ---- */
 
@@ -233,9 +233,9 @@ void denials_forward(struct cluster *, struct js_account *, struct str reply);
 
 /* ---- foreign.c ---- */
 
-/* foreign_report_vacancy - tells natsd-raft if the cluster has no streams.  Called after the meta
+/* foreign_report_no_streams - tells natsd-raft if the cluster has no streams.  Called after the meta
  * log was applied. */
-void foreign_report_vacancy(struct cluster *);
+void foreign_report_no_streams(struct cluster *);
 void foreign_take_report(struct cluster *, const struct frame_group *);
 /* foreign_forget - forgets any separately founded cluster.  Called when the meta log is lost. */
 void foreign_forget(struct cluster *);

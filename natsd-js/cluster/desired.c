@@ -30,7 +30,7 @@ desire(struct cluster *cl, struct assignment *as, struct peers target, struct st
 }
 
 void
-desire_remember(struct assignment *as, const struct assignment *old)
+desire_save_origin(struct assignment *as, const struct assignment *old)
 {
 	struct desired *d = &as->group.desired;
 

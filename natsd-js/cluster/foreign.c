@@ -24,7 +24,7 @@ has_streams(const struct cluster *cl)
 }
 
 void
-foreign_report_vacancy(struct cluster *cl)
+foreign_report_no_streams(struct cluster *cl)
 {
 	struct foreign *f = &cl->control->foreign;
 	struct group *g = &cl->meta;

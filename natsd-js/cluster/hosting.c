@@ -52,7 +52,7 @@ host_count_consumers(struct asset *stream)
 	/* The members' last agreement on the set of consumers may have relied on a current meta
 	 * log. */
 	if (r->log.counted_in != stream->cluster->currency && !stream->cluster->current)
-		r->log.census_term = 0;
+		r->log.consumers_agreed_term = 0;
 	r->log.counted_in = stream->cluster->currency;
 	r->log.counted_at = stream->cluster->meta.applied.index;
 	if (replica_has_log(r) && r->duty == DUTY_LEAD && retention_lacks_consumers(r->stream))

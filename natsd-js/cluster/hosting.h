@@ -41,9 +41,9 @@ enum result host_restore(struct asset *, struct js_account *);
 void host_cancel_restore(struct asset *);
 void host_restore_consumer(struct js_consumer *, const struct assignment *);
 
-/* host_is_spreading - whether the reply to a restore still has to wait for this consumer to get its
+/* host_restore_awaits - whether the reply to a restore still has to wait for this consumer to get its
  * assignment or its replicas. */
-bool host_is_spreading(const struct js_consumer *);
+bool host_restore_awaits(const struct js_consumer *);
 
 /* host_adopt - makes an existing local stream the first copy of the assigned one.  Returns false if
  * the assignment does not allow that, as when other servers would start with different contents. */
@@ -52,12 +52,12 @@ bool host_may_adopt(const struct asset *, const struct js_stream *);
 
 /* ---- orphans.c ---- */
 
-/* orphans_untie_unserved - records the loss of the meta log in the streams that are not loaded.  To
- * be repeated while control->has_tied_streams is set. */
-void orphans_untie_unserved(struct cluster *);
-/* orphans_mark_untied - records in every stream that the meta log was empty at the start; see
- * replica_is_untied. */
-void orphans_mark_untied(struct cluster *);
+/* orphans_mark_unloaded - records the loss of the meta log in the streams that are not loaded.  To
+ * be repeated while control->has_unmarked_streams is set. */
+void orphans_mark_unloaded(struct cluster *);
+/* orphans_mark_meta_loss - records in every stream that the meta log was empty at the start; see
+ * replica_lost_meta_log. */
+void orphans_mark_meta_loss(struct cluster *);
 
 /* orphans_review - confirms each replica that has an assignment, and takes the others out of
  * service.  The meta log must have caught up once.

@@ -67,10 +67,10 @@ void membership_rename(struct assignment *, unsigned replicas);
 /* ---- desired.c ---- */
 
 /* desire - records in the assignment that the stream or consumer is to migrate to `target`.
- * desire_remember - saves the placement of `old`, the assignment before the change, so that the
+ * desire_save_origin - saves the placement of `old`, the assignment before the change, so that the
  * migration can be cancelled. */
 void desire(struct cluster *, struct assignment *, struct peers target, struct str cluster);
-void desire_remember(struct assignment *, const struct assignment *old);
+void desire_save_origin(struct assignment *, const struct assignment *old);
 
 /* desire_without - after desire(): drops these servers at once, without copying their data
  * first. */

@@ -189,7 +189,7 @@ apply_removal(struct asset *a, struct assignment *as)
 		tombstones_record_deletion(a);
 	}
 	if (a->applied != NULL && (a->parent == NULL || !is_superseded(a, as))) {
-		if (handover_owes_reply(a->cluster) && answers_deletion(a))
+		if (restart_state_owes_reply(a->cluster) && answers_deletion(a))
 			answers_add(a, &as->requester, true);
 		remove_asset(a);
 	}
@@ -276,7 +276,7 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
-		apply_assignment(a, as, handover_owes_reply(cl));
+		apply_assignment(a, as, restart_state_owes_reply(cl));
 	else
 		assignment_free(as);
 	return (0);
@@ -460,7 +460,7 @@ changed(struct group *g)
 		cl->control->replay_end = g->status.commit;
 		cl->control->intact_end = g->status.last;
 		if ((cl->began_without_log = g->status.last == 0))
-			orphans_mark_untied(cl);
+			orphans_mark_meta_loss(cl);
 		cl->control->history_end = hub_life(cl->js->hub) == 1 ? g->status.last : 0;
 	}
 	if ((g->status.state & GROUP_DIVERGED) && !cl->is_forked)
@@ -488,7 +488,7 @@ changed(struct group *g)
 		cl->was_current = true;
 		orphans_review(cl);
 	}
-	foreign_report_vacancy(cl);
+	foreign_report_no_streams(cl);
 }
 
 /* The meta log was lost.  A partly applied snapshot starts over, because the next one may have the

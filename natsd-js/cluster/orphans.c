@@ -109,9 +109,9 @@ review_consumer(struct replica *r)
 }
 
 static void
-store_if_untied(struct replica *r)
+store_if_meta_lost(struct replica *r)
 {
-	if (r->consumer == NULL && replica_is_untied(r))
+	if (r->consumer == NULL && replica_lost_meta_log(r))
 		replica_changed(r);
 }
 
@@ -125,7 +125,7 @@ review(struct replica *r)
 	} else if (r->consumer != NULL) {
 		review_consumer(r);
 	} else {
-		store_if_untied(r);
+		store_if_meta_lost(r);
 		if (a == NULL)
 			orphans_suspect(r);
 		if (r->log.tenure == TENURE_UNCLEAR || r->log.tenure == TENURE_ORPHAN)
@@ -139,16 +139,16 @@ untie(void *cluster, struct stream *stored)
 	struct cluster *cl = cluster;
 
 	if (stream_told_arg(stored) == NULL) /* the stream is not loaded */
-		cl->control->has_tied_streams |= is_unfinished(replica_untie_stored(stored));
-	return (!cl->control->has_tied_streams);
+		cl->control->has_unmarked_streams |= is_unfinished(replica_mark_meta_loss(stored));
+	return (!cl->control->has_unmarked_streams);
 }
 
 void
-orphans_untie_unserved(struct cluster *cl)
+orphans_mark_unloaded(struct cluster *cl)
 {
 	const struct lane *l;
 
-	cl->control->has_tied_streams = false;
+	cl->control->has_unmarked_streams = false;
 	LANE_FOREACH(l, cl->js->lanes[STORAGE_FILE])
 		STEPS_UNIT(stream_each(l->store, untie, cl));
 }
@@ -156,10 +156,10 @@ orphans_untie_unserved(struct cluster *cl)
 /* The loss of the meta log is stored with each stream, because the next start will find a log again
  * and could not detect the loss. */
 void
-orphans_mark_untied(struct cluster *cl)
+orphans_mark_meta_loss(struct cluster *cl)
 {
-	orphans_untie_unserved(cl);
-	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = store_if_untied });
+	orphans_mark_unloaded(cl);
+	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = store_if_meta_lost });
 }
 
 void

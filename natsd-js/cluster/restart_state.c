@@ -21,7 +21,7 @@
 #define FILE_MAX ((size_t)512 << 20)
 
 bool
-handover_owes_reply(const struct cluster *cl)
+restart_state_owes_reply(const struct cluster *cl)
 {
 	struct log_position at = cl->meta.applied, from = cl->control->unanswered_from;
 
@@ -65,7 +65,7 @@ write_answers(struct json_out *j, const struct asset *a)
 static void
 write_debts(struct json_out *j, const struct cluster *cl)
 {
-	struct log_position from = handover_owes_reply(cl) ? cl->meta.applied : cl->control->unanswered_from;
+	struct log_position from = restart_state_owes_reply(cl) ? cl->meta.applied : cl->control->unanswered_from;
 	struct name_walk walk = { .depth = 0 };
 
 	if (from.index == UINT64_MAX)
@@ -81,7 +81,7 @@ write_debts(struct json_out *j, const struct cluster *cl)
 }
 
 void
-handover_save(struct cluster *cl, bool stops)
+restart_state_save(struct cluster *cl, bool stops)
 {
 	struct disk *disk = js_memory_lane(cl->js)->disk;
 	struct json_out j;
@@ -117,7 +117,7 @@ read_answer(struct cluster *cl, struct json_value v, struct arena *memory)
 }
 
 void
-handover_load(struct cluster *cl)
+restart_state_load(struct cluster *cl)
 {
 	size_t bytes = 0;
 	uint8_t *file = disk_load(js_memory_lane(cl->js)->disk, DISK_ROOT, HANDOVER_FILE, FILE_MAX, &bytes);
@@ -138,5 +138,5 @@ handover_load(struct cluster *cl)
 		cl->control->unanswered_from = (struct log_position){ pick_u64(all, "index"), (uint32_t)pick_u64(all, "items") };
 	arena_free(&memory);
 	free(file);
-	handover_save(cl, false);
+	restart_state_save(cl, false);
 }

@@ -188,7 +188,7 @@ tombstones_verdict(const struct replica *r)
 	struct evidence e = evidence_for(r);
 
 	for (unsigned i = 0; i < e.n; i++)
-		if (holds(r->cluster, e.list[i].tombstone) && (i < EVIDENCE_MAX - 1 ? !replica_is_untied(r) : successor_has_all(r)))
+		if (holds(r->cluster, e.list[i].tombstone) && (i < EVIDENCE_MAX - 1 ? !replica_lost_meta_log(r) : successor_has_all(r)))
 			return (e.list[i].verdict);
 	return (NULL);
 }

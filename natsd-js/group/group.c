@@ -600,7 +600,7 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 /* ---- queries about a group ---- */
 
 bool
-groups_lack_election(const struct jetstream *js)
+groups_have_unread_election(const struct jetstream *js)
 {
 	return (js->groups->reported_at != 0 && hub_notice(js->hub) > js->groups->reported_at);
 }

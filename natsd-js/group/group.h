@@ -193,8 +193,8 @@ void group_reassign(struct group *, uint32_t traffic_account, const struct peers
 void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
 void group_take_frame(struct jetstream *, const struct frame_group *);
 
-/* groups_lack_election - natsd-raft has won the election of some group, and its status has yet to be read. */
-bool groups_lack_election(const struct jetstream *);
+/* groups_have_unread_election - natsd-raft has won the election of some group, and its status has yet to be read. */
+bool groups_have_unread_election(const struct jetstream *);
 
 /* group_is_elected - this server is the leader, though perhaps not ready.
  * group_is_current - it has a leader, and has caught up with it. */

@@ -21,11 +21,11 @@
 static bool
 has_agreed(const struct replica *r)
 {
-	return (r->log.census_term != 0 && r->log.census_term == r->group.status.term);
+	return (r->log.consumers_agreed_term != 0 && r->log.consumers_agreed_term == r->group.status.term);
 }
 
 bool
-census_knows_consumers(const struct replica *r)
+consumer_sets_are_known(const struct replica *r)
 {
 	return (has_agreed(r) || (r->cluster->current && (!r->group.leading || r->group.took_over_at == 0)));
 }
@@ -38,14 +38,14 @@ is_wanted(const struct replica *r)
 	if (r->duty != DUTY_LEAD && r->group.leading) /* a revival may be using the roll call */
 		return (false);
 	if (r->duty == DUTY_LEAD && r->stream->config->retention == RETENTION_INTEREST)
-		return (!cl->current || !census_knows_consumers(r));
+		return (!cl->current || !consumer_sets_are_known(r));
 	return (!cl->was_current && cl->meta.status.leader == 0 && r->group.status.leader != 0 && r->log.consumers > 0);
 }
 
 /* The index in the meta log of the last change of the stream or its consumers.  0: this server cannot tell, because
  * its store is ahead of what it has applied of that log. */
 uint64_t
-census_last_assigned(const struct replica *r)
+consumer_sets_last_index(const struct replica *r)
 {
 	const struct asset *a = asset_of(r);
 
@@ -62,7 +62,7 @@ ask_members(struct replica *r)
 	struct peers members = group_peers(&r->group, PEER_MEMBER), counted;
 	const struct roll_call *call = roll_call_poll_members(r);
 
-	if (call->assigned > r->cluster->meta.applied.index || (!r->cluster->current && census_last_assigned(r) == 0))
+	if (call->assigned > r->cluster->meta.applied.index || (!r->cluster->current && consumer_sets_last_index(r) == 0))
 		return (RESULT_ERROR);
 	counted = r->cluster->current ? call->present : call->counted;
 	peers_add(&counted, r->cluster->self);
@@ -71,7 +71,7 @@ ask_members(struct replica *r)
 
 /* A nats-server confirms a consumer without asking the other members, so beside one only the meta log can tell. */
 void
-census_tend(struct replica *r, bool repeat)
+consumer_sets_tend(struct replica *r, bool repeat)
 {
 	const struct asset *a;
 	enum result result;
@@ -84,11 +84,11 @@ census_tend(struct replica *r, bool repeat)
 		return;
 	roll_call_end(&r->roll_call);
 	if (result != RESULT_OK) {
-		r->log.census_term = 0;
+		r->log.consumers_agreed_term = 0;
 		replica_due(r, r->stream->js->now + RETRY_NS);
 		return;
 	}
-	r->log.census_term = r->group.status.term;
+	r->log.consumers_agreed_term = r->group.status.term;
 	r->log.lacks_consumers |= a->applied_consumers > r->log.consumers; /* not all are settled yet */
 	if (r->stream->retention_waited && !retention_lacks_consumers(r->stream))
 		retention_review(r->stream);

@@ -92,7 +92,7 @@ time_of(const struct replica *r, uint64_t seq, enum result *result)
 }
 
 void
-audit_ask(const struct replica *r, const struct call *call, uint64_t first, uint64_t last, struct json_out *body)
+copy_audit_ask(const struct replica *r, const struct call *call, uint64_t first, uint64_t last, struct json_out *body)
 {
 	char subject[GROUP_NAME_MAX + 16];
 
@@ -105,7 +105,7 @@ audit_ask(const struct replica *r, const struct call *call, uint64_t first, uint
 /* ---- answering a request for a digest ---- */
 
 void
-audit_take_request(struct request *rq, void *replica)
+copy_audit_take_request(struct request *rq, void *replica)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	uint64_t first = pick_u64(body, "first"), last = pick_u64(body, "last"), digest;
@@ -199,15 +199,15 @@ take_digest(struct request *rq, void *replica)
 }
 
 uint64_t
-audit_slice_span(uint64_t messages, uint64_t bytes)
+copy_audit_slice_span(uint64_t messages, uint64_t bytes)
 {
 	return (MIN(SLICE_BYTES / MAX(bytes / MAX(messages, 1), 1) + 1, SLICE_MAX));
 }
 
 uint64_t
-audit_slice_end(const struct stream *stored, uint64_t first)
+copy_audit_slice_end(const struct stream *stored, uint64_t first)
 {
-	uint64_t span = audit_slice_span(stream_messages(stored), stream_bytes(stored));
+	uint64_t span = copy_audit_slice_span(stream_messages(stored), stream_bytes(stored));
 
 	return (first + MIN(span - 1, stream_last_seq(stored) - first));
 }
@@ -223,7 +223,7 @@ choose_slice(struct stream *stored, struct audit *a)
 		a->first = a->first == 0 && first > last ? last : first;
 	if (a->first == 0 || a->first > last)
 		return (false);
-	a->last = audit_slice_end(stored, a->first);
+	a->last = copy_audit_slice_end(stored, a->first);
 	return (true);
 }
 
@@ -242,7 +242,7 @@ ask(struct replica *r, struct audit *a)
 	a->rounds %= CONFIRMATIONS;
 	a->agreeing = 0;
 	a->examined = 0;
-	audit_ask(r, &a->call, a->first, a->last, &j);
+	copy_audit_ask(r, &a->call, a->first, a->last, &j);
 }
 
 /* Compares the leader's timestamp of a message with the local one.  The timestamp identifies a
@@ -283,7 +283,7 @@ resolve_difference(struct replica *r, struct audit *a, int64_t now)
 	call_begin(&a->call, r->stream->js, take_time, r);
 	call_body_begin(r->cluster->js, &j);
 	json_kbool(&j, "time", true);
-	audit_ask(r, &a->call, seq, seq, &j);
+	copy_audit_ask(r, &a->call, seq, seq, &j);
 	replica_due(r, a->at = now + STEP_NS);
 }
 
@@ -304,7 +304,7 @@ follow_gaps(struct replica *r, struct json_value leader)
 }
 
 bool
-audit_leader_evicts(const struct js_stream *s)
+copy_audit_leader_evicts(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
 
@@ -312,7 +312,7 @@ audit_leader_evicts(const struct js_stream *s)
 }
 
 void
-audit_ask_to_evict(struct js_stream *s)
+copy_audit_ask_to_evict(struct js_stream *s)
 {
 	struct audit *a = s->replica->log.audit;
 
@@ -361,7 +361,7 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 		call_body_begin(r->cluster->js, &j);
 		json_ku64_oe(&j, "evict_below", is_due ? s->eviction.below : 0);
 		json_ku64_oe(&j, "max_bytes", is_due ? s->eviction.limit : s->limits.max_bytes);
-		audit_ask(r, &a->call, 1, 1, &j);
+		copy_audit_ask(r, &a->call, 1, 1, &j);
 	}
 	replica_due(r, a->room_at);
 }
@@ -383,7 +383,7 @@ step(struct replica *r, struct audit *a, int64_t now)
 }
 
 void
-audit_tend(struct replica *r)
+copy_audit_tend(struct replica *r)
 {
 	struct audit *a = r->log.audit;
 	int64_t now = r->stream->js->now;
@@ -420,7 +420,7 @@ audit_tend(struct replica *r)
 }
 
 void
-audit_free(struct replica *r)
+copy_audit_free(struct replica *r)
 {
 	if (r->log.audit != NULL)
 		call_cancel(&r->log.audit->call);

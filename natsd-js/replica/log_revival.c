@@ -21,7 +21,7 @@ lacks_history(const struct replica *r)
 
 /* A consumer that waits for its start sequence has seen no message. */
 uint64_t
-revival_last_used(const struct replica *r)
+log_revival_last_used(const struct replica *r)
 {
 	const struct js_consumer *c;
 	uint64_t last = stream_last_seq(r->stream->stored);
@@ -38,7 +38,7 @@ revival_last_used(const struct replica *r)
 }
 
 enum result
-revival_advance(struct replica *r)
+log_revival_advance(struct replica *r)
 {
 	struct group *g = &r->group;
 	const struct roll_call *call;
@@ -55,7 +55,7 @@ revival_advance(struct replica *r)
 		group_command(g, GROUP_STEP_DOWN, call->fullest, STR_NONE);
 		return (WAIT_PEER);
 	}
-	used = revival_last_used(r);
+	used = log_revival_last_used(r);
 	if ((used = MAX(used, call->used)) <= stream_last_seq(r->stream->stored) || r->stream->config->mirror != NULL)
 		return (RESULT_OK);
 	r->logging = LOGGING_PARTIAL; /* its snapshot makes the others remove what it lacks */

@@ -177,7 +177,7 @@ ask_to_read(struct replica *r, uint64_t first, uint64_t last)
 	r->log.refetch.asked = last;
 	call_body_begin(r->stream->js, &j);
 	json_kbool(&j, "verify", true);
-	audit_ask(r, &r->log.refetch.call, first, last, &j);
+	copy_audit_ask(r, &r->log.refetch.call, first, last, &j);
 }
 
 static void
@@ -202,7 +202,7 @@ verify_next_slice(struct replica *r)
 		if (steps_spent())
 			return; /* the leader's next reply to refetch_ask continues the search */
 	}
-	last = MIN(audit_slice_end(stored, first), MAX(first, x->end));
+	last = MIN(copy_audit_slice_end(stored, first), MAX(first, x->end));
 	ask_to_read(r, first, shared != 0 ? MIN(last, shared - 1) : last);
 }
 
@@ -230,7 +230,7 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 		x->leader = leader;
 		x->verified = x->asked = 0;
 		x->end = node_of(r->cluster, leader)->plain ? 0 : pick_u64(state, "last_seq");
-		x->span = audit_slice_span(pick_u64(state, "messages"), pick_u64(state, "bytes"));
+		x->span = copy_audit_slice_span(pick_u64(state, "messages"), pick_u64(state, "bytes"));
 	}
 	x->verified = MAX(x->verified, first - (first > 0));
 	verify_for_discard(r);

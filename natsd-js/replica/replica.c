@@ -102,7 +102,7 @@ delete_group(struct replica *r)
 	replica_set_logging(r, LOGGING_NONE);
 	if (r->consumer != NULL)
 		return;
-	r->log.failed = r->log.noted_term = r->log.census_term = r->log.configured = 0;
+	r->log.failed = r->log.noted_term = r->log.consumers_agreed_term = r->log.configured = 0;
 	replica_sync(r, SYNC_REOPENED);
 }
 
@@ -376,9 +376,9 @@ lead_alone(struct replica *r)
 static void
 tie_to_meta_log(struct replica *r)
 {
-	if (r->consumer != NULL || !replica_is_untied(r))
+	if (r->consumer != NULL || !replica_lost_meta_log(r))
 		return;
-	r->log.was_untied = r->log.was_loaded = false;
+	r->log.had_lost_meta_log = r->log.was_loaded = false;
 	replica_changed(r);
 }
 
@@ -439,7 +439,7 @@ replica_group_changed(struct replica *r)
 	r->unrestored = r->unrestored && (g->status.leader == 0 || group_is_elected(g)) && !sync_is_fetching(r->log.stage);
 	if (g->leading && r->failure == NULL && replica_is_assigned(r) && !awaits_founder(r) &&
 	    (r->consumer != NULL || fitness_may_lead(r)) &&
-	    is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) && !abandons_restore(r) &&
+	    is_prepared(r, r->consumer != NULL ? consumer_start : log_revival_advance) && !abandons_restore(r) &&
 	    (r->duty == DUTY_LEAD || is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead)))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
@@ -509,8 +509,8 @@ tend(struct replica *r)
 	migration_tend(r);
 	if (r->consumer == NULL) {
 		note_tend(r);
-		census_tend(r, false);
-		audit_tend(r);
+		consumer_sets_tend(r, false);
+		copy_audit_tend(r);
 	}
 }
 

@@ -123,8 +123,8 @@ struct stream_log {
 
 	enum tenure tenure;
 	/* Whether the replica was loaded from the store, and whether it was marked there as having
-	 * lost its meta log (replica_is_untied). */
-	bool was_loaded, was_untied;
+	 * lost its meta log (replica_lost_meta_log). */
+	bool was_loaded, had_lost_meta_log;
 	/* How often the other servers were asked whether the stream was deleted, while the meta log
 	 * was current. */
 	unsigned inquiries;
@@ -180,7 +180,7 @@ struct stream_log {
 	uint64_t counted_at; /* the meta log's applied index at the last host_count_consumers */
 	/* The term in which a majority of the members knew no consumer that is unknown here; 0 if
 	 * none. */
-	uint64_t census_term;
+	uint64_t consumers_agreed_term;
 	/* Position among the restored consumers, which must all be assigned before the stream's
 	 * first log is opened. */
 	struct name_walk *assigned;
@@ -395,13 +395,13 @@ enum result replicas_load_consumers(struct js_stream *, struct stream_keys_curso
 /* replicas_load_alone - replaces replicas_load on a server without a cluster.  A replicated stream
  * stops being a replica when it is first changed there. */
 void replicas_load_alone(struct js_stream *);
-/* replica_is_untied - whether the meta log that assigned this copy is lost, and no other has
+/* replica_lost_meta_log - whether the meta log that assigned this copy is lost, and no other has
  * confirmed the copy since.  A recorded deletion of the stream is then not trusted: the copy may
  * have accepted messages afterwards, as when old disks were restored. */
-bool replica_is_untied(const struct replica *);
-/* replica_untie_stored - marks the stored replica of a stream that is not loaded as having lost its
+bool replica_lost_meta_log(const struct replica *);
+/* replica_mark_meta_loss - marks the stored replica of a stream that is not loaded as having lost its
  * meta log. */
-enum result replica_untie_stored(struct stream *);
+enum result replica_mark_meta_loss(struct stream *);
 /* replica_changed - has the replica's state stored with the lane's next commit. */
 void replica_changed(struct replica *);
 enum result replica_forget(struct replica *);
@@ -460,12 +460,12 @@ bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
 /* note_apply - applies a committed note (see stream_note.c).  own: this server proposed it.
- * note_precedes - called before any other item.  If the item's leader writes no notes, returns
+ * note_before_item - called before any other item.  If the item's leader writes no notes, returns
  * WAIT_PEER once, so that the configuration is taken from the meta log first. */
 enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
 /* note_apply_summary - applies the note of a snapshot; `note` is empty if the snapshot has none. */
 enum result note_apply_summary(struct replica *, struct str note);
-enum result note_precedes(struct replica *, const struct log_item *);
+enum result note_before_item(struct replica *, const struct log_item *);
 void note_tend(struct replica *);
 
 /* note_summarize - appends a snapshot's note to the source positions that are encoded in
@@ -550,21 +550,21 @@ uint64_t catchup_lag(const struct replica *, uint64_t peer);
 
 /* ---- copy_audit.c ---- */
 
-void audit_tend(struct replica *);
-/* audit_ask - asks the group for the digest of the messages `first` to `last`.  Completes and sends
+void copy_audit_tend(struct replica *);
+/* copy_audit_ask - asks the group for the digest of the messages `first` to `last`.  Completes and sends
  * `body`, which the caller has begun.  call_part() of each reply is `last`. */
-void audit_ask(const struct replica *, const struct call *, uint64_t first, uint64_t last, struct json_out *body);
-void audit_take_request(struct request *, void *replica);
-/* audit_leader_evicts - whether this follower can expect its leader to evict old messages when
- * space is short here.  audit_ask_to_evict requests that. */
-bool audit_leader_evicts(const struct js_stream *);
-void audit_ask_to_evict(struct js_stream *);
-/* audit_slice_end - the last sequence of the longest range from `first` that one digest may
+void copy_audit_ask(const struct replica *, const struct call *, uint64_t first, uint64_t last, struct json_out *body);
+void copy_audit_take_request(struct request *, void *replica);
+/* copy_audit_leader_evicts - whether this follower can expect its leader to evict old messages when
+ * space is short here.  copy_audit_ask_to_evict requests that. */
+bool copy_audit_leader_evicts(const struct js_stream *);
+void copy_audit_ask_to_evict(struct js_stream *);
+/* copy_audit_slice_end - the last sequence of the longest range from `first` that one digest may
  * cover. */
-uint64_t audit_slice_end(const struct stream *, uint64_t first);
-/* audit_slice_span - how many sequences one digest may cover in a stream of that size. */
-uint64_t audit_slice_span(uint64_t messages, uint64_t bytes);
-void audit_free(struct replica *);
+uint64_t copy_audit_slice_end(const struct stream *, uint64_t first);
+/* copy_audit_slice_span - how many sequences one digest may cover in a stream of that size. */
+uint64_t copy_audit_slice_span(uint64_t messages, uint64_t bytes);
+void copy_audit_free(struct replica *);
 
 /* ---- refetch.c ---- */
 
@@ -594,22 +594,22 @@ void replica_check(const struct replica *);
 
 /* ---- consumer_sets.c, for the replica of a stream ---- */
 
-/* census_knows_consumers - whether this server knows every consumer of the stream whose creation
+/* consumer_sets_are_known - whether this server knows every consumer of the stream whose creation
  * has been confirmed to a client. */
-bool census_knows_consumers(const struct replica *);
-uint64_t census_last_assigned(const struct replica *);
-/* census_tend - asks the members, when needed, whether they know newer consumer assignments.  With
+bool consumer_sets_are_known(const struct replica *);
+uint64_t consumer_sets_last_index(const struct replica *);
+/* consumer_sets_tend - asks the members, when needed, whether they know newer consumer assignments.  With
  * `repeat` it asks even if they have agreed in this term. */
-void census_tend(struct replica *, bool repeat);
+void consumer_sets_tend(struct replica *, bool repeat);
 
 /* ---- log_revival.c ---- */
 
-/* revival_advance - recovers a memory stream whose members have all lost its log.  An elected
+/* log_revival_advance - recovers a memory stream whose members have all lost its log.  An elected
  * replica serves only after RESULT_OK. */
-enum result revival_advance(struct replica *);
-/* revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
+enum result log_revival_advance(struct replica *);
+/* log_revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
  * unless the stream has lost its log. */
-uint64_t revival_last_used(const struct replica *stream);
+uint64_t log_revival_last_used(const struct replica *stream);
 
 /* ---- roll_call.c ---- */
 
@@ -621,9 +621,9 @@ struct roll_call {
 	struct peers counted; /* the peers whose reply had the JSON member "assigned" */
 	uint64_t term;	      /* term of the stream's group when the roll call began */
 	/* The highest values in the replies: the stream's last sequence, its log's applied index,
-	 * and census_last_assigned(). */
+	 * and consumer_sets_last_index(). */
 	uint64_t last_seq, applied, assigned;
-	uint64_t used; /* the highest revival_last_used() in the replies */
+	uint64_t used; /* the highest log_revival_last_used() in the replies */
 	/* Among the peers that have lost the log and can lead, the one with the highest last
 	 * sequence, and that sequence. */
 	uint64_t fullest, fullest_seq;

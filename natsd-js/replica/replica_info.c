@@ -221,13 +221,13 @@ take_info_request(struct request *rq, void *replica)
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
 	} else if (pick_u64(question, "meta_index") != 0) {
-		uint64_t used = pick(question, "consumer").kind == JSON_STRING ? 0 : revival_last_used(r);
+		uint64_t used = pick(question, "consumer").kind == JSON_STRING ? 0 : log_revival_last_used(r);
 
 		if (!roll_call_may_answer(r, question))
 			return;
 		write_peer(&j, "peer", r->cluster->self);
 		json_ku64(&j, "applied", r->group.applied.index);
-		json_ku64_oe(&j, "assigned", census_last_assigned(r));
+		json_ku64_oe(&j, "assigned", consumer_sets_last_index(r));
 		json_ku64_oe(&j, "used", used);
 		json_kbool_oe(&j, "can_lead", used > 0 && !(r->group.opening.options & GROUP_OBSERVER));
 		json_key(&j, "state");
@@ -274,7 +274,7 @@ static void
 listen_as_stream(struct replica *r)
 {
 	static const struct endpoint_ops catchups = CALL_ENDPOINT(catchup_take_request),
-					 digests = CALL_ENDPOINT(audit_take_request);
+					 digests = CALL_ENDPOINT(copy_audit_take_request);
 	const struct assignment *as = replica_assignment(r);
 	const struct stream_config *c = r->stream->config;
 	bool readable = r->duty != DUTY_FOLLOW ? r->log.standing.direct_gets != GETS_NONE :

@@ -11,7 +11,7 @@
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
 #define FLAGS_OFFSET (5 * 8 + 4)
-/* Size of the stored fields between the group's name and the byte for replica_is_untied. */
+/* Size of the stored fields between the group's name and the byte for replica_lost_meta_log. */
 #define STREAM_FIELDS_BYTES (5 * 8)
 #define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX)
 
@@ -48,9 +48,9 @@ restarts_unreconciled(const struct replica *r)
 }
 
 bool
-replica_is_untied(const struct replica *r)
+replica_lost_meta_log(const struct replica *r)
 {
-	return (r->log.was_untied || (r->log.was_loaded && r->cluster->began_without_log));
+	return (r->log.had_lost_meta_log || (r->log.was_loaded && r->cluster->began_without_log));
 }
 
 static enum result
@@ -78,7 +78,7 @@ flush(struct dirty *d)
 		wr_u64(&out, r->stream->repair_from);
 		wr_u64(&out, r->log.member);
 		wr_u64(&out, r->log.replay_next);
-		wr_u8(&out, replica_is_untied(r));
+		wr_u8(&out, replica_lost_meta_log(r));
 	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0) != RESULT_OK)
@@ -143,7 +143,7 @@ load(void *stream, struct str consumer, struct str value)
 		refetch_resume(r, rd_u64(&in));
 		r->log.member = rd_u64(&in);
 		r->log.replay_next = rd_u64(&in);
-		r->log.was_untied = rd_u8(&in) != 0;
+		r->log.had_lost_meta_log = rd_u8(&in) != 0;
 		r->log.was_loaded = true;
 	}
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
@@ -154,7 +154,7 @@ load(void *stream, struct str consumer, struct str value)
 	if (c == NULL && r->duty == DUTY_FOLLOW && (s->config->allow_direct || s->config->mirror_direct))
 		r->cluster->loaded_direct_follower = true;
 	lane_clean(s->lane, &r->dirty); /* What was just loaded need not be written back. */
-	if (c == NULL && !r->log.was_untied && replica_is_untied(r))
+	if (c == NULL && !r->log.had_lost_meta_log && replica_lost_meta_log(r))
 		replica_changed(r);
 	return (true);
 }
@@ -186,7 +186,7 @@ replicas_load(struct js_stream *s)
 
 /* A shorter record, written by an older release, is padded with zeros up to the mark. */
 enum result
-replica_untie_stored(struct stream *stored)
+replica_mark_meta_loss(struct stream *stored)
 {
 	char bytes[STATE_BYTES] = { 0 };
 	struct str value;

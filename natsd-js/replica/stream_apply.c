@@ -369,7 +369,7 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 		return (item->type != ITEM_SNAPSHOT || item->own ? RESULT_OK : catchup_to_snapshot(r, item));
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
 		return (note_apply(r, note, item->term, item->own));
-	if ((result = note_precedes(r, item)) != RESULT_OK)
+	if ((result = note_before_item(r, item)) != RESULT_OK)
 		return (result);
 	if (op != OP_PURGE && op != OP_DELETE_MESSAGE)
 		return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
@@ -511,7 +511,7 @@ snapshot(struct group *g, struct buf *out)
 	if ((r->log.summarizing = is_unfinished(result)))
 		return (result);
 	if (result == RESULT_OK &&
-	    (g->js->options->js_snapshot_sources || nodes_read_sources(r->cluster) || receipts_exist(r))) {
+	    (g->js->options->js_snapshot_sources || nodes_accept_snapshot_sources(r->cluster) || receipts_exist(r))) {
 		s->source_count = sources_summarize(r->stream, &r->cluster->text);
 		note_summarize(r, s, &r->cluster->text);
 	}
@@ -529,7 +529,7 @@ stream_log_free(struct replica *r)
 	catchup_cancel(r);
 	catchup_stop_sending(r);
 	reconcile_free(r);
-	audit_free(r);
+	copy_audit_free(r);
 	call_cancel(&r->log.standing.poll);
 	call_cancel(&r->log.refetch.call);
 	call_cancel(&r->log.successor.call);

@@ -321,7 +321,7 @@ stream_log_lead(struct replica *r)
 static bool
 is_behind_meta(const struct replica *r)
 {
-	return (!census_knows_consumers(r) || r->log.counted_in != r->cluster->currency || r->log.counted_at < r->log.configured);
+	return (!consumer_sets_are_known(r) || r->log.counted_in != r->cluster->currency || r->log.counted_at < r->log.configured);
 }
 
 static bool
@@ -394,8 +394,8 @@ const struct stream_log_ops replica_stream_log = {
 	.status = status,
 	.explain_shortage = explain_shortage,
 	.confirm_read = confirm_read,
-	.leader_evicts = audit_leader_evicts,
-	.ask_to_evict = audit_ask_to_evict,
+	.leader_evicts = copy_audit_leader_evicts,
+	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,
 	.touches = touches,
 	.defers = defers,

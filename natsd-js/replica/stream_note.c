@@ -191,7 +191,7 @@ follow_meta_log(struct replica *r)
 }
 
 enum result
-note_precedes(struct replica *r, const struct log_item *item)
+note_before_item(struct replica *r, const struct log_item *item)
 {
 	if (r->log.noted_term == 0 || item->term <= r->log.noted_term || r->duty == DUTY_LEAD)
 		return (RESULT_OK);
