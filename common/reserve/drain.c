@@ -88,9 +88,9 @@ drain_one(struct reserve *r, struct held_file *f)
 {
 	int result;
 
-	held_enter(r, f);
+	held_ref(r, f);
 	result = complete_real(r, f) != 0 ? -1 : table_drop(r, &f, 1);
-	held_leave(r, f);
+	held_unref(r, f);
 	return (result);
 }
 
@@ -102,7 +102,7 @@ drain_target(struct reserve *r, uint64_t bytes)
 	struct held_file *f, *best = NULL;
 
 	TAILQ_FOREACH(f, &r->files, link)
-		if (held_is_listed(f) && f->pages > (best == NULL ? 0 : best->pages) && f->size <= bytes && !is_guard_path(r, &f->path))
+		if (held_is_in_table(f) && f->pages > (best == NULL ? 0 : best->pages) && f->size <= bytes && !is_guard_path(r, &f->path))
 			best = f;
 	return (best);
 }
@@ -139,9 +139,9 @@ reuse(struct reserve *r, int parent, const char *name)
 		return;
 	}
 	r->renewals++; /* a thread that has just opened the removed file must open it again */
-	held_enter(r, target);
+	held_ref(r, target);
 	(void)move_into(r, target, handle, parent, name);
-	held_leave(r, target);
+	held_unref(r, target);
 }
 
 static int
@@ -164,11 +164,11 @@ drain_removed(struct reserve *r, struct held_file *f, bool may_reuse)
 {
 	int result;
 
-	held_enter(r, f);
+	held_ref(r, f);
 	result = table_commit(r) != 0 || remove_real(r, &f->path, may_reuse) != 0 ? -1 : table_drop(r, &f, 1);
 	if (result == 0)
 		held_unname(r, f);
-	held_leave(r, f);
+	held_unref(r, f);
 	return (result);
 }
 
@@ -187,7 +187,7 @@ may_fit(struct reserve *r, const struct held_file *f)
 static int
 prepare_drop(struct reserve *r, struct held_file *f)
 {
-	if (!held_is_listed(f) || is_guard_path(r, &f->path))
+	if (!held_is_in_table(f) || is_guard_path(r, &f->path))
 		return (0);
 	if (f->kind == HELD_REMOVED)
 		return (drain_removed(r, f, false));
@@ -211,17 +211,17 @@ drain_some(struct reserve *r, struct held_file *f, int *error)
 
 		*error = prepared < 0 ? errno : *error;
 		if (next != NULL)
-			held_enter(r, next);
+			held_ref(r, next);
 		if (prepared > 0)
 			done[count++] = f;
 		else
-			held_leave(r, f);
+			held_unref(r, f);
 		f = next;
 	}
 	if (table_drop(r, done, count) != 0)
 		*error = errno;
 	while (count > 0)
-		held_leave(r, done[--count]);
+		held_unref(r, done[--count]);
 	return (f);
 }
 
@@ -236,7 +236,7 @@ reserve_drain(struct disk *disk, struct err *err)
 	if (r->handle < 0)
 		return (work_end(r, 0));
 	if ((f = TAILQ_FIRST(&r->files)) != NULL)
-		held_enter(r, f);
+		held_ref(r, f);
 	while ((f = drain_some(r, f, &error)) != NULL) {
 		(void)work_end(r, 0);
 		work_begin(r);

@@ -202,7 +202,7 @@ held_use_handle(struct reserve *r, int number)
 }
 
 void
-held_enter(struct reserve *r, struct held_file *f)
+held_ref(struct reserve *r, struct held_file *f)
 {
 	pthread_mutex_lock(&r->names);
 	f->users++;
@@ -210,7 +210,7 @@ held_enter(struct reserve *r, struct held_file *f)
 }
 
 void
-held_leave(struct reserve *r, struct held_file *f)
+held_unref(struct reserve *r, struct held_file *f)
 {
 	int real;
 
@@ -225,7 +225,7 @@ held_leave(struct reserve *r, struct held_file *f)
 void
 held_unname(struct reserve *r, struct held_file *f)
 {
-	r->is_table_outdated |= held_is_listed(f);
+	r->is_table_outdated |= held_is_in_table(f);
 	pthread_mutex_lock(&r->names);
 	f->has_name = false;
 	pthread_mutex_unlock(&r->names);
@@ -234,7 +234,7 @@ held_unname(struct reserve *r, struct held_file *f)
 void
 held_rename(struct reserve *r, struct held_file *f, const struct reserve_path *path)
 {
-	r->is_table_outdated |= held_is_listed(f);
+	r->is_table_outdated |= held_is_in_table(f);
 	pthread_mutex_lock(&r->names);
 	f->path = *path;
 	pthread_mutex_unlock(&r->names);
@@ -261,7 +261,7 @@ held_sweep(struct reserve *r)
 	pthread_mutex_lock(&r->names);
 	for (struct held_file *f = TAILQ_FIRST(&r->files); f != NULL; f = next) {
 		next = TAILQ_NEXT(f, link);
-		if (f->users > 0 || held_is_listed(f))
+		if (f->users > 0 || held_is_in_table(f))
 			continue;
 		TAILQ_REMOVE(&r->files, f, link);
 		r->file_count--;

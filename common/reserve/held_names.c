@@ -43,7 +43,7 @@ holds_beneath(struct reserve *r, const struct reserve_path *folder)
 	const struct held_file *f;
 
 	TAILQ_FOREACH(f, &r->files, link)
-		if (held_is_listed(f) && reserve_path_beneath(&f->path, folder) != NULL)
+		if (held_is_in_table(f) && reserve_path_beneath(&f->path, folder) != NULL)
 			return (true);
 	return (false);
 }
@@ -54,9 +54,9 @@ keep_real_open(struct reserve *r, struct held_file *f)
 {
 	bool failed;
 
-	held_enter(r, f);
+	held_ref(r, f);
 	failed = !f->is_folder && (f->kind == HELD_NOTHING || f->kind == HELD_PAGES) && held_real(r, f) < 0 && errno != ENOENT;
-	held_leave(r, f);
+	held_unref(r, f);
 	return (failed ? -1 : 0);
 }
 
@@ -75,7 +75,7 @@ vacate(struct reserve *r, const struct reserve_path *path)
 }
 
 /* Adds the path to the reserve's table.  The caller must commit the table, and release the result
- * with held_leave(). */
+ * with held_unref(). */
 static struct held_file *
 list_new(struct reserve *r, const struct reserve_path *path, enum held_kind kind)
 {
@@ -99,7 +99,7 @@ make_in_reserve(struct reserve *r, const struct reserve_path *path, enum held_ki
 		return (-1);
 	if ((f = list_new(r, path, kind)) == NULL)
 		return (-1);
-	held_leave(r, f);
+	held_unref(r, f);
 	return (table_commit_soon(r));
 }
 
@@ -144,7 +144,7 @@ int
 names_open(struct reserve *r, const struct reserve_path *path, enum disk_open how)
 {
 	const struct held_file *f = held_find(r, path);
-	int handle = held_is_listed(f) ? open_listed(r, f, how) : open_unlisted(r, path, how);
+	int handle = held_is_in_table(f) ? open_listed(r, f, how) : open_unlisted(r, path, how);
 
 	if (handle < 0 || handle_add(r, handle, path, NULL) == 0)
 		return (handle);
@@ -159,7 +159,7 @@ names_mkdir(struct reserve *r, const struct reserve_path *path)
 	const char *name;
 	int parent, result;
 
-	if (held_is_listed(f))
+	if (held_is_in_table(f))
 		return (f->kind == HELD_REMOVED ? make_in_reserve(r, path, HELD_FOLDER) : fail_with(EEXIST));
 	parent = real_parent(r, path, false, &name);
 	result = parent < 0 ? -1 : disk_mkdir(r->below, parent, name);
@@ -201,7 +201,7 @@ remove_by_table(struct reserve *r, const struct reserve_path *path, bool may_reu
 	if (removed == NULL)
 		return (-1);
 	(void)drain_removed(r, removed, may_reuse);
-	held_leave(r, removed);
+	held_unref(r, removed);
 	return (0);
 }
 
@@ -210,11 +210,11 @@ remove_folder(struct reserve *r, const struct reserve_path *path)
 {
 	struct held_file *f = held_find(r, path);
 
-	if (held_is_listed(f) && f->kind != HELD_FOLDER)
+	if (held_is_in_table(f) && f->kind != HELD_FOLDER)
 		return (fail_with(f->kind == HELD_REMOVED ? ENOENT : ENOTDIR));
 	if (holds_beneath(r, path))
 		return (fail_with(ENOTEMPTY));
-	if (unlink_real(r, path, true) != 0 && (errno != ENOENT || !held_is_listed(f)))
+	if (unlink_real(r, path, true) != 0 && (errno != ENOENT || !held_is_in_table(f)))
 		return (-1);
 	(void)handles_move(r, path, NULL);
 	if (f != NULL)
@@ -227,7 +227,7 @@ int
 names_unlink(struct reserve *r, const struct reserve_path *path, bool is_dir)
 {
 	const struct held_file *f = held_find(r, path);
-	bool is_listed = held_is_listed(f);
+	bool is_listed = held_is_in_table(f);
 	int is_open;
 
 	if (is_dir)
@@ -325,12 +325,12 @@ names_rename(struct reserve *r, const struct reserve_path *from, const struct re
 		return (fail_with(ENOENT));
 	if (has_kind(f, HELD_FOLDER) || has_kind(held_find(r, to), HELD_FOLDER) || holds_beneath(r, from))
 		return (fail_with(ENOSPC));
-	if (!held_is_listed(f) && !held_is_listed(held_find(r, to)) &&
+	if (!held_is_in_table(f) && !held_is_in_table(held_find(r, to)) &&
 	    ((result = rename_real(r, from, to)) == 0 || !needs_reserve(r, to)))
 		return (result);
 	if (reserve_begin_use(r) != 0 || (f = held_use(r, from)) == NULL)
 		return (-1);
 	result = rename_in_table(r, f, to);
-	held_leave(r, f);
+	held_unref(r, f);
 	return (result);
 }

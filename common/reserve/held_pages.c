@@ -169,7 +169,7 @@ held_take_pages(struct reserve *r, struct held_file *f, uint64_t from, uint64_t 
 		missing += slot_at(f, at) == 0;
 	if (missing == 0)
 		return (0);
-	reserve_publish(r);
+	reserve_update_status(r);
 	/* A commit frees the slots of released pages. */
 	if ((uint64_t)missing * DISK_PAGE > r->free_bytes && table_commit(r) != 0)
 		return (-1);

@@ -157,7 +157,7 @@ collect_held(struct reserve *r, const struct reserve_path *folder, struct listin
 	const struct held_file *f;
 
 	TAILQ_FOREACH(f, &r->files, link) {
-		const char *name = held_is_listed(f) ? reserve_path_beneath(&f->path, folder) : NULL;
+		const char *name = held_is_in_table(f) ? reserve_path_beneath(&f->path, folder) : NULL;
 
 		if (name == NULL || strchr(name, '/') != NULL)
 			continue;
@@ -265,7 +265,7 @@ write_with(struct reserve *r, write_fn *write_below, int handle, const struct io
 	work_begin(r);
 	f = held_use_handle(r, handle);
 	put = f == NULL ? fail_with(ENOSPC) : held_write(r, f, iov, n, at);
-	held_leave(r, f);
+	held_unref(r, f);
 	(void)work_end(r, 0);
 	return (put);
 }

@@ -56,7 +56,7 @@ reserve_size_for(uint64_t free_bytes)
 }
 
 void
-reserve_publish(struct reserve *r)
+reserve_update_status(struct reserve *r)
 {
 	uint64_t free_pages = 0;
 
@@ -170,7 +170,7 @@ reserve_resize(struct disk *disk, uint64_t bytes, struct err *err)
 	pthread_mutex_unlock(&r->view);
 	result = resize(r, MIN(bytes, BYTES_MAX)) == 0 ? 0 : err_sys(err, "the reserve");
 	pthread_mutex_lock(&r->view);
-	reserve_publish(r);
+	reserve_update_status(r);
 	return (work_end(r, result));
 }
 
@@ -185,7 +185,7 @@ reserve_give_back(struct reserve *r)
 	if (is_lack_of_space(error) && count < r->page_count && disk_truncate(r->below, r->handle, (uint64_t)count * DISK_PAGE) == 0) {
 		(void)sync_below(r, r->top);
 		r->page_count = count;
-		reserve_publish(r);
+		reserve_update_status(r);
 	}
 	errno = error;
 }
@@ -200,7 +200,7 @@ close_file(struct reserve *r)
 	free(r->states);
 	r->states = NULL;
 	r->is_guarded = r->is_table_outdated = false;
-	reserve_publish(r);
+	reserve_update_status(r);
 }
 
 static int
@@ -228,7 +228,7 @@ take_into_use(struct reserve *r)
 {
 	if (open_file(r, RESERVE_FILE) != 0) {
 		r->bytes = errno == ENOENT ? 0 : r->bytes;
-		reserve_publish(r);
+		reserve_update_status(r);
 		return (errno == ENOENT ? fail_with(ENOSPC) : -1);
 	}
 	if ((usable_bytes(r->bytes) == 0 ? fail_with(ENOSPC) : table_begin(r)) != 0 ||
@@ -236,7 +236,7 @@ take_into_use(struct reserve *r)
 		close_file(r);
 		return (-1);
 	}
-	reserve_publish(r);
+	reserve_update_status(r);
 	return (0);
 }
 
@@ -294,7 +294,7 @@ bar_other_programs(struct reserve *r)
 	r->is_guarded = guard != NULL && hold_guard(r, guard) == 0 && (bars_by_folder(r) ? put_folder_in_place(r) : write_refusal(r)) == 0;
 	if (!r->is_guarded)
 		reserve_give_back(r);
-	held_leave(r, guard);
+	held_unref(r, guard);
 	return (r->is_guarded ? 0 : fail_with(errno == ENOENT ? ENOSPC : errno));
 }
 
@@ -314,7 +314,7 @@ holds_more_than(const struct reserve *r, const struct held_file *guard)
 	const struct held_file *f;
 
 	TAILQ_FOREACH(f, &r->files, link)
-		if (f != guard && (held_is_listed(f) || f->kind == HELD_PAGES || f->kind == HELD_WHOLE))
+		if (f != guard && (held_is_in_table(f) || f->kind == HELD_PAGES || f->kind == HELD_WHOLE))
 			return (true);
 	return (false);
 }
@@ -333,7 +333,7 @@ reserve_end_use(struct reserve *r)
 	r->is_guarded = false;
 	if (bars_by_folder(r) && is_barred_by_folder(r) && disk_rename(r->below, r->top, r->options.guard, r->top, BAR_FOLDER) != 0)
 		return (-1);
-	if ((held_is_listed(guard) && drain_one(r, guard) != 0) || pages_sync(r) != 0 ||
+	if ((held_is_in_table(guard) && drain_one(r, guard) != 0) || pages_sync(r) != 0 ||
 	    disk_rename(r->below, r->top, RESERVE_FILE_IN_USE, r->top, RESERVE_FILE) != 0)
 		return (-1);
 	close_file(r);
@@ -377,6 +377,6 @@ reserve_open(struct disk *disk, int top, const struct reserve_options *options, 
 		return (errno != EILSEQ ? err_sys(err, "read the file " RESERVE_FILE_IN_USE) :
 		    err_set(err, "the file " RESERVE_FILE_IN_USE ", which holds parts of the other files, is damaged"));
 	}
-	reserve_publish(r);
+	reserve_update_status(r);
 	return (0);
 }

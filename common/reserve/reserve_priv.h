@@ -113,7 +113,7 @@ fail_with(int error)
 }
 
 static inline bool
-held_is_listed(const struct held_file *f)
+held_is_in_table(const struct held_file *f)
 {
 	return (f != NULL && f->has_name && f->kind != HELD_NOTHING);
 }
@@ -156,7 +156,7 @@ bool handles_move(struct reserve *, const struct reserve_path *from, const struc
  * held_exists - whether the path has a struct held_file.  The caller needs no lock.
  * held_find - the path's held file, or NULL.
  * held_use, held_use_handle - find or create the held file, and take a reference.
- * held_enter, held_leave - take and release a reference.  held_leave accepts NULL.
+ * held_ref, held_unref - take and release a reference.  held_unref accepts NULL.
  * held_unname - detaches the file from its path.
  * held_rename - gives the file a new path, which no other held file may have.
  * held_replace_real - makes `handle` the file's real file, and takes ownership of it.
@@ -166,8 +166,8 @@ bool held_exists(struct reserve *, const struct reserve_path *);
 struct held_file *held_find(struct reserve *, const struct reserve_path *);
 struct held_file *held_use(struct reserve *, const struct reserve_path *);
 struct held_file *held_use_handle(struct reserve *, int number);
-void held_enter(struct reserve *, struct held_file *);
-void held_leave(struct reserve *, struct held_file *);
+void held_ref(struct reserve *, struct held_file *);
+void held_unref(struct reserve *, struct held_file *);
 void held_unname(struct reserve *, struct held_file *);
 void held_rename(struct reserve *, struct held_file *, const struct reserve_path *);
 void held_replace_real(struct reserve *, struct held_file *, int handle);
@@ -258,12 +258,12 @@ int drain_removed(struct reserve *, struct held_file *, bool may_reuse);
  * reserve_end_use - makes the reserve unused.  -1 with EBUSY: it holds more than options.guard.
  * reserve_give_back - call after a failed write to the reserve file.  If space was lacking, it
  * returns the file's unused end to the file system.  Preserves errno.
- * reserve_publish - updates the numbers that reserve_status() returns.
+ * reserve_update_status - updates the numbers that reserve_status() returns.
  */
 int reserve_begin_use(struct reserve *);
 int reserve_end_use(struct reserve *);
 void reserve_give_back(struct reserve *);
-void reserve_publish(struct reserve *);
+void reserve_update_status(struct reserve *);
 bool is_guard_path(const struct reserve *, const struct reserve_path *);
 
 #endif

@@ -41,7 +41,7 @@ encoded_bytes(const struct reserve *r)
 	const struct held_file *f;
 
 	TAILQ_FOREACH(f, &r->files, link)
-		if (held_is_listed(f))
+		if (held_is_in_table(f))
 			bytes += FILE_BYTES + strlen(f->path.text) + (size_t)f->pages * PAGE_BYTES;
 	return (bytes);
 }
@@ -83,7 +83,7 @@ encode(struct reserve *r, uint8_t *to, size_t n)
 	wr_u64(&out, ++r->serial);
 	wr_u64(&out, n);
 	TAILQ_FOREACH(f, &r->files, link)
-		if (held_is_listed(f))
+		if (held_is_in_table(f))
 			encode_file(&out, f);
 	wr_u64(&out, XXH3_64bits(to, wr_len(&out)));
 }
@@ -183,7 +183,7 @@ table_commit(struct reserve *r)
 		r->is_table_outdated = false;
 		settle_slots(r);
 	}
-	reserve_publish(r);
+	reserve_update_status(r);
 	return (result);
 }
 
@@ -193,7 +193,7 @@ table_commit_soon(struct reserve *r)
 	if (r->options.keeps_unsynced && r->is_table_outdated)
 		return (table_commit(r));
 	r->owes_commit |= r->is_table_outdated;
-	reserve_publish(r);
+	reserve_update_status(r);
 	return (0);
 }
 
@@ -356,7 +356,7 @@ decode_file(struct reserve *r, struct rd *in)
 	f->is_folder = kind == HELD_FOLDER;
 	f->size = size;
 	result = decode_pages(r, f, in);
-	held_leave(r, f);
+	held_unref(r, f);
 	return (result);
 }
 

@@ -70,7 +70,7 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 
 /* `incomplete` is written first, so that a crash cannot leave the snapshot without the flag. */
 void
-compaction_take_foreign(struct raft *g, struct raft_snapshot *s)
+compaction_install_from_leader(struct raft *g, struct raft_snapshot *s)
 {
 	if (g->kinship.term == g->term)
 		g->kinship.snapshot = s->at.index;

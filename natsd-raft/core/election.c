@@ -54,7 +54,7 @@ void
 election_leader_lost(struct raft *g)
 {
 	election_follow(g, g->term);
-	g->election.foreign_from = 0;
+	g->election.presume_consent_from = 0;
 	election_soon(g);
 }
 
@@ -74,7 +74,7 @@ log_can_win(const struct raft *g)
 
 	if (g->log.last.index < g->floor)
 		return (false);
-	if (g->self->member || members_incomplete(g))
+	if (g->self->member || members_not_all_known(g))
 		return (true);
 	(void)members_at(g, g->commit, &committed);
 	return (wire_members_has(&committed, g->host->id));
@@ -96,7 +96,7 @@ may_campaign(const struct raft *g)
 static int64_t
 retry_ms(const struct raft *g)
 {
-	unsigned most = members_incomplete(g) ? DOUBLINGS_OPEN : DOUBLINGS_MAX;
+	unsigned most = members_not_all_known(g) ? DOUBLINGS_OPEN : DOUBLINGS_MAX;
 
 	return ((int64_t)RETRY_MS << MIN(g->election.attempts, most));
 }
@@ -195,7 +195,7 @@ raft_campaign(struct raft *g)
 	if (g->leader != 0 || g->role != RAFT_FOLLOWER)
 		return;
 	raft_touch(g);
-	g->election.foreign_from = 0;
+	g->election.presume_consent_from = 0;
 	g->election.attempts = 0;
 	election_timeout(g);
 }
@@ -230,7 +230,7 @@ presumed_support(const struct raft *g, const struct wire_vote *v)
 {
 	if (v->term == 0)
 		return (SUPPORT_FULL);
-	if (g->host->now < g->election.foreign_from ||
+	if (g->host->now < g->election.presume_consent_from ||
 	    (g->log.last.index == 0 && (v->flags & VOTE_EMPTY) == 0))
 		return (SUPPORT_NONE);
 	return (SUPPORT_FULL);
@@ -248,7 +248,7 @@ voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
 	if (v->term <= g->term)
 		return (g->leader == 0 ? members_hear(g, v->from) : NULL);
 	election_follow(g, v->term);
-	g->election.foreign_from = g->host->now + ELECTION_MS;
+	g->election.presume_consent_from = g->host->now + ELECTION_MS;
 	return (NULL);
 }
 
@@ -283,7 +283,7 @@ election_vote(struct raft *g, const struct raft_message *m)
 	p->vote = support_of(g, &v);
 	/* A nats-server that refuses has the better log and campaigns within a second. */
 	if (p->vote == SUPPORT_NONE && !remote_is_up(p))
-		g->election.foreign_from = g->host->now + HEARTBEAT_MS;
+		g->election.presume_consent_from = g->host->now + HEARTBEAT_MS;
 	election_count(g);
 }
 

@@ -246,7 +246,7 @@ follower_snapshot(struct raft *g, const struct raft_message *m)
 	if (!decode_from_leader(g, m, &a) || !snapshot_receive(&a, &s) || s == NULL)
 		return;
 	if (g->incomplete)
-		compaction_take_foreign(g, s);
+		compaction_install_from_leader(g, s);
 	else
 		snapshot_catch_up(g, s);
 }
@@ -280,7 +280,7 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 		g->leader_commit_at = g->host->now;
 	}
 	members_prune(g);
-	g->election.foreign_from = g->host->now + ELECTION_MS;
+	g->election.presume_consent_from = g->host->now + ELECTION_MS;
 	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
 }
 
@@ -421,7 +421,7 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 			end_doubt_if_refilled(g, leader);
 		}
 		break;
-	case SIGNAL_KIN:
+	case SIGNAL_SAME_LINEAGE:
 		g->kinship.term = g->term;
 		break;
 	case SIGNAL_FORKED:

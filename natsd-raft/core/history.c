@@ -61,7 +61,7 @@ has_assets(const struct raft *g)
 }
 
 void
-raft_vacate(struct raft *g, uint64_t index)
+raft_note_no_streams(struct raft *g, uint64_t index)
 {
 	if (index <= g->commit)
 		g->history.vacant_at = index;
@@ -70,7 +70,7 @@ raft_vacate(struct raft *g, uint64_t index)
 /* ---- the leader ---- */
 
 uint64_t
-history_draw(struct raft *g)
+history_new_identity(struct raft *g)
 {
 	return (IDENTITY_MARK | (host_token(g->host) & (IDENTITY_MARK - 1)));
 }
@@ -86,12 +86,12 @@ history_review(struct raft *g)
 		if (p->member && p->match < g->term_start)
 			return;
 	members_now(g, &members);
-	members.history = history_draw(g);
+	members.history = history_new_identity(g);
 	members_announce(g, &members);
 }
 
 struct str
-history_sign(struct raft *g, struct str append)
+history_add_credentials(struct raft *g, struct str append)
 {
 	struct wire_credentials c = { .has_assets = has_assets(g) };
 	struct wr out = host_scratch(g->host, append.n + WIRE_CREDENTIALS_BYTES);
@@ -118,7 +118,7 @@ history_announce(struct raft *g)
 	g->history.announced = g->host->now;
 	if (identity_of_log(g) == 0 || !has_assets(g))
 		return;
-	host_send(g, host_subject(g, CHANNEL_CREDENTIALS, 0, subject), STR_NONE, history_sign(g, STR("")));
+	host_send(g, host_subject(g, CHANNEL_CREDENTIALS, 0, subject), STR_NONE, history_add_credentials(g, STR("")));
 }
 
 void

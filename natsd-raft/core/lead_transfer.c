@@ -89,7 +89,7 @@ transfer_received(struct raft *g, const struct wire_append *a)
 	if (!group_item_next(&in, &item.type, &item.data) || item.type != ITEM_TRANSFER)
 		return;
 	election_follow(g, g->term);
-	g->election.foreign_from = 0;
+	g->election.presume_consent_from = 0;
 	if (peer_of_text(item.data) == g->host->id)
 		election_start(g);
 }

@@ -8,10 +8,10 @@
 
 #define BATCH_BYTES (256u << 10)
 #define BATCH_ITEMS 4096u
-/* The leader may delay announcing commits that no reader awaits by this time, or by WITHHELD_BYTES
+/* The leader may delay announcing commits that no reader awaits by this time, or by COMMIT_NOTICE_DELAY_BYTES
  * of proposals. */
-#define WITHHELD_MS 20
-#define WITHHELD_BYTES (64u << 10)
+#define COMMIT_NOTICE_DELAY_MS 20
+#define COMMIT_NOTICE_DELAY_BYTES (64u << 10)
 #define TELL_AT_TIMEOUT INT64_MAX
 
 void
@@ -26,7 +26,7 @@ leader_begin(struct raft *g)
 	g->election.token = 0;
 	g->election.attempts = 0;
 	g->lead.first_round = g->lead.round = host_token(g->host);
-	g->lead.commit = (struct raft_telling){ .shown = g->commit };
+	g->lead.commit = (struct raft_commit_notice){ .shown = g->commit };
 	if (g->host->env->elected != NULL)
 		g->host->env->elected(g->host->ctx, g);
 	if (g->doubt)
@@ -34,12 +34,12 @@ leader_begin(struct raft *g)
 	members_now(g, &members);
 	FOR_PEERS(p, g) {
 		p->goal = g->term_start;
-		if (members_incomplete(g) && (p == g->self || p->vote != SUPPORT_NONE))
+		if (members_not_all_known(g) && (p == g->self || p->vote != SUPPORT_NONE))
 			wire_members_add(&members, p->id);
 	}
 	members.size = MAX(members.size, members.count);
 	if (g->mode.open && g->log.last.index == 0)
-		members.history = history_draw(g);
+		members.history = history_new_identity(g);
 	lineage_extend(g, &members.lineage);
 	host_arm(g, HEARTBEAT_MS, 0);
 	members_announce(g, &members);
@@ -106,7 +106,7 @@ broadcast(struct raft *g, struct str append, bool want_acks)
 	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
 
 	if (g->mode.open)
-		append = history_sign(g, append);
+		append = history_add_credentials(g, append);
 	host_send(g, host_subject(g, CHANNEL_APPEND, 0, subject),
 	    want_acks || lag > 0 ? host_subject(g, CHANNEL_ACK, lag << ROUND_BITS | g->lead.round, reply) : STR_NONE, append);
 	g->lead.commit.sent = commit;
@@ -237,7 +237,7 @@ raft_propose_unawaited(struct raft *g, const struct wire_item *item)
 {
 	uint64_t awaited = g->lead.commit.awaited, index = raft_propose(g, item);
 
-	if ((g->lead.commit.bytes += item->data.n) < WITHHELD_BYTES)
+	if ((g->lead.commit.bytes += item->data.n) < COMMIT_NOTICE_DELAY_BYTES)
 		g->lead.commit.awaited = awaited;
 	else
 		g->lead.commit.bytes = 0;
@@ -278,16 +278,16 @@ holds(const struct raft *g, const struct raft_peer *p, uint64_t index)
 static void
 show_commit(struct raft *g)
 {
-	struct raft_telling *t = &g->lead.commit;
+	struct raft_commit_notice *t = &g->lead.commit;
 
 	if (t->shown == g->commit)
 		return;
 	if (t->shown < t->awaited || g->host->now >= t->next_at) {
 		t->shown = g->commit;
-		t->next_at = MAX(t->next_at, g->host->now + WITHHELD_MS);
+		t->next_at = MAX(t->next_at, g->host->now + COMMIT_NOTICE_DELAY_MS);
 	} else if (t->next_at != TELL_AT_TIMEOUT) {
 		t->next_at = TELL_AT_TIMEOUT;
-		host_arm(g, WITHHELD_MS, 0);
+		host_arm(g, COMMIT_NOTICE_DELAY_MS, 0);
 	}
 }
 
@@ -444,7 +444,7 @@ leader_timeout(struct raft *g)
 			feed_end(p);
 	entries_trim(g);
 	g->lead.commit.shown = g->commit;
-	g->lead.commit.next_at = g->host->now + WITHHELD_MS;
+	g->lead.commit.next_at = g->host->now + COMMIT_NOTICE_DELAY_MS;
 	if (raft_last_accepted(g) == g->log.last.index && may_sleep(g)) {
 		remote_signal_all(g,
 		    (struct wire_signal){ .type = SIGNAL_SLEEP, .index = g->commit });

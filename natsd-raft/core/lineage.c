@@ -64,6 +64,6 @@ lineage_compare(struct raft *g, const struct wire_signal *s)
 			from->refutes = differs;
 	} else if (s->term == g->term && nonce != 0 && (differs || (g->mode.open && s->index <= g->log.last.index))) {
 		remote_signal(g, from != NULL ? from : members_hear(g, s->from),
-		    (struct wire_signal){ .type = differs ? SIGNAL_FORKED : SIGNAL_KIN, .index = s->index });
+		    (struct wire_signal){ .type = differs ? SIGNAL_FORKED : SIGNAL_SAME_LINEAGE, .index = s->index });
 	}
 }

@@ -122,7 +122,7 @@ raft_quorum(const struct raft *g)
 }
 
 bool
-members_incomplete(const struct raft *g)
+members_not_all_known(const struct raft *g)
 {
 	return (g->mode.open && g->members < g->size);
 }
@@ -132,7 +132,7 @@ members_incomplete(const struct raft *g)
 bool
 members_agree(const struct raft *g, support_fn *support, uint64_t argument)
 {
-	bool strangers = g->role != RAFT_LEADER && members_incomplete(g);
+	bool strangers = g->role != RAFT_LEADER && members_not_all_known(g);
 	uint32_t full = 0, any = 0, quorum = raft_quorum(g);
 
 	FOR_PEERS(p, g) {

@@ -149,7 +149,7 @@ remote_pulse(struct raft_host *h)
 }
 
 void
-raft_host_leave(struct raft_host *h, bool returning)
+raft_host_announce_absence(struct raft_host *h, bool returning)
 {
 	struct raft_remote *r;
 

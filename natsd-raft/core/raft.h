@@ -90,7 +90,7 @@ struct raft_host {
 	uint64_t free_as_of;   /* the value of `synced` when free_bytes was measured */
 	/* Free disk space kept for natsd-js.  A follower with an oversized log uses it only when
 	 * the leader cannot commit without that follower. */
-	uint64_t spared_bytes;
+	uint64_t kept_for_js_bytes;
 };
 
 enum raft_resource { RESOURCE_NONE, RESOURCE_DISK, RESOURCE_MEMORY };
@@ -173,10 +173,10 @@ struct raft_log {
 	uint64_t durable;
 };
 
-struct raft_telling { /* what a leader tells its followers of the commit index */
+struct raft_commit_notice { /* what a leader tells its followers of the commit index */
 	uint64_t shown, sent; /* the commit index for the next append, and in the last one */
 	uint64_t awaited;     /* commits up to this index are announced at once */
-	size_t bytes; /* counts unawaited proposals; at WITHHELD_BYTES one is treated as awaited */
+	size_t bytes; /* counts unawaited proposals; at COMMIT_NOTICE_DELAY_BYTES one is treated as awaited */
 	int64_t next_at;      /* commits beyond `awaited` are not announced before this time */
 };
 
@@ -272,7 +272,7 @@ struct raft {
 		unsigned attempts;
 		/* From this time on, a reply from a nats-server, which knows no pre-votes, counts
 		 * as consent. */
-		int64_t foreign_from;
+		int64_t presume_consent_from;
 		/* When to found a new meta group, unless a server with a log appears first; 0: not
 		 * planned. */
 		int64_t founding_at;
@@ -308,7 +308,7 @@ struct raft {
 		/* The term's first heartbeat round and the current one.  An append has the round in
 		 * its reply subject, so a reply shows which round it answers. */
 		uint64_t first_round, round;
-		struct raft_telling commit;
+		struct raft_commit_notice commit;
 		int64_t synced_at;
 		struct raft_shortage shortage; /* why the logs have no room for new messages */
 		int64_t congested_at;		/* when the shortage began; 0: there is none */
@@ -335,9 +335,9 @@ void raft_synced(struct raft_host *, uint64_t position);
 /* raft_flush - runs timers, sends proposals, reports changes.  Returns when it is next due. */
 int64_t raft_flush(struct raft_host *);
 
-/* raft_host_leave - tells the other servers that we pause for a few seconds (`returning`) or shut
+/* raft_host_announce_absence - tells the other servers that we pause for a few seconds (`returning`) or shut
  * down.  During a pause we also tolerate their silence. */
-void raft_host_leave(struct raft_host *, bool returning);
+void raft_host_announce_absence(struct raft_host *, bool returning);
 
 /* ---- a group: raft_new, then raft_create or raft_restore, then raft_start ---- */
 
@@ -415,9 +415,9 @@ void raft_resign(struct raft *); /* hands leadership over without waiting for co
  * can lose a needed copy of a message by that snapshot; compaction.c has the rule. */
 void raft_compact(struct raft *, uint64_t index, struct str data);
 
-/* raft_vacate - notes that the meta group assigns no stream at this applied index.  Unless later
+/* raft_note_no_streams - notes that the meta group assigns no stream at this applied index.  Unless later
  * entries follow, the server may discard its log to join a separately founded meta group. */
-void raft_vacate(struct raft *, uint64_t index);
+void raft_note_no_streams(struct raft *, uint64_t index);
 
 /* raft_resize - corrects the guessed number of servers in the meta group. */
 void raft_resize(struct raft *, uint32_t size);

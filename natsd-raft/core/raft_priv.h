@@ -104,7 +104,7 @@ struct raft_peer *members_find(const struct raft *, uint64_t id);
 /* Notes that a server was heard, and returns its peer, which may be new.  NULL: the id is 0 or
  * ours, or there are too many non-members. */
 struct raft_peer *members_hear(struct raft *, uint64_t id);
-bool members_incomplete(const struct raft *);
+bool members_not_all_known(const struct raft *);
 void members_now(const struct raft *, struct wire_members *);
 uint64_t members_at(const struct raft *, uint64_t index, struct wire_members *);
 void members_appended(struct raft *, const struct raft_entry *);
@@ -114,11 +114,11 @@ void members_prune(struct raft *);
 void members_free(struct raft *);
 
 /* history.c, for the meta group */
-uint64_t history_draw(struct raft *); /* returns a new random identity for the group */
+uint64_t history_new_identity(struct raft *); /* returns a new random identity for the group */
 /* On the leader: gives the group an identity if it has none, once that is safe. */
 void history_review(struct raft *);
 /* Returns the append followed by our struct wire_credentials, in the host's scratch buffer. */
-struct str history_sign(struct raft *, struct str append);
+struct str history_add_credentials(struct raft *, struct str append);
 void history_announce(struct raft *); /* without a leader, periodically sends our identity */
 void history_take_announcement(struct raft *, const struct raft_message *);
 /* Returns the token for the reply subject of a vote request; valid for any group. */
@@ -210,7 +210,7 @@ void snapshot_end_download(struct raft *);
 /* Allows compaction up to `index`, and installs the snapshots that waited for that. */
 void compaction_secure(struct raft *, uint64_t index);
 /* Installs a snapshot that came from the leader.  Takes ownership. */
-void compaction_take_foreign(struct raft *, struct raft_snapshot *);
+void compaction_install_from_leader(struct raft *, struct raft_snapshot *);
 void compaction_forget(struct raft *);
 void compaction_review(struct raft *); /* on the leader: advances the limit for compaction */
 

@@ -110,7 +110,7 @@ void
 snapshot_catch_up(struct raft *g, struct raft_snapshot *s)
 {
 	if (!entries_have(g, s->at)) {
-		compaction_take_foreign(g, s);
+		compaction_install_from_leader(g, s);
 		return;
 	}
 	g->commit = MAX(g->commit, s->at.index);

@@ -108,7 +108,7 @@ disk_takes(struct space_gauge gauge, enum space_use use)
 bool
 space_is_full(const struct raft_host *h)
 {
-	return (!disk_takes(gauge_at(h, h->written, h->spared_bytes / 3), USE_MESSAGE));
+	return (!disk_takes(gauge_at(h, h->written, h->kept_for_js_bytes / 3), USE_MESSAGE));
 }
 
 static bool
@@ -117,7 +117,7 @@ is_short_of_space(const struct raft *g)
 	const struct raft_host *h = g->host;
 
 	return (is_short_of_memory(g) ||
-	    (raft_exhausted(g) == RESOURCE_DISK && !disk_takes(gauge_at(h, h->written, h->spared_bytes + h->log_bytes), USE_MESSAGE)));
+	    (raft_exhausted(g) == RESOURCE_DISK && !disk_takes(gauge_at(h, h->written, h->kept_for_js_bytes + h->log_bytes), USE_MESSAGE)));
 }
 
 static bool
@@ -138,14 +138,14 @@ use_of(const struct raft *g, size_t entry_bytes)
 {
 	if (entry_bytes <= REMOVAL_BYTES)
 		return (USE_REMOVAL);
-	return (g->role != RAFT_LEADER && g->log.bytes > g->host->spared_bytes && is_short_of_space(g) ? USE_MESSAGE : USE_PROGRESS);
+	return (g->role != RAFT_LEADER && g->log.bytes > g->host->kept_for_js_bytes && is_short_of_space(g) ? USE_MESSAGE : USE_PROGRESS);
 }
 
 /* An entry needs its space twice: now, and for its copy in the next generation. */
 static bool
 entry_fits(const struct raft *g, size_t bytes, uint64_t position)
 {
-	struct space_gauge gauge = gauge_at(g->host, position, g->host->spared_bytes / 3 + bytes);
+	struct space_gauge gauge = gauge_at(g->host, position, g->host->kept_for_js_bytes / 3 + bytes);
 
 	gauge.for_removals += 2 * (uint64_t)bytes + REMOVALS_ROOM;
 	return (disk_takes(gauge, use_of(g, bytes)));

@@ -251,7 +251,7 @@ raft_start(struct raft *g, struct raft_mode mode)
 		g->host->account = mode.account;
 		g->host->open_group = g;
 	}
-	g->election.foreign_from = g->host->now + ELECTION_MS;
+	g->election.presume_consent_from = g->host->now + ELECTION_MS;
 	g->loss.term = g->term;
 	g->loss.leader = g->vote;
 	g->loss.token = host_token(g->host);

@@ -181,7 +181,7 @@ enum {
 	 * entry's term (lineage.c), or 0. */
 	SIGNAL_LINEAGE = 11,
 	SIGNAL_FORKED = 12, /* reply to LINEAGE: the leader's nonce differs, so the logs diverged */
-	SIGNAL_KIN = 13,      /* reply to LINEAGE: the meta leader has the same nonce */
+	SIGNAL_SAME_LINEAGE = 13,      /* reply to LINEAGE: the meta leader has the same nonce */
 	SIGNAL_FULL = 14,     /* before each pulse, while the sender's disk has no room for new messages */
 	SIGNAL_NO_ROOM = 15,  /* from a follower: its disk has no room for the entry at `index` */
 };

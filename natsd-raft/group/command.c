@@ -270,7 +270,7 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 		buf_free(&g->state);
 		break;
 	case GROUP_VACANT:
-		raft_vacate(g->raft, f->index);
+		raft_note_no_streams(g->raft, f->index);
 		break;
 	case GROUP_OBSERVE:
 		g->observer = f->index != 0;

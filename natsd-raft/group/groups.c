@@ -139,7 +139,7 @@ groups_message(struct groups *gs, const struct hub_request *rq)
 	groups_read_clock(gs);
 	gs->request = rq;
 	if (m->sid == FRONT_PAUSE_SID && gs->host->patience > 0)
-		raft_host_leave(gs->host, true);
+		raft_host_announce_absence(gs->host, true);
 	else if (!rq->poisoned)
 		raft_receive(gs->host, &message);
 	gs->request = NULL;
@@ -149,7 +149,7 @@ groups_message(struct groups *gs, const struct hub_request *rq)
 bool
 groups_awaits_step_down(const struct groups *gs, const struct group *g)
 {
-	return (gs->leaving == LEAVING_BY_OWNERS && g->raft->role == RAFT_LEADER && !g->raft->mode.open);
+	return (gs->leaving == LEAVING_THROUGH_JS && g->raft->role == RAFT_LEADER && !g->raft->mode.open);
 }
 
 void
@@ -201,10 +201,10 @@ check_leaving(struct groups *gs)
 	struct group *g;
 
 	if (gs->leaving == LEAVING_NO && (hub_lame_duck(gs->hub) || hub_shuts_down(gs->hub))) {
-		gs->leaving = LEAVING_BY_OWNERS;
+		gs->leaving = LEAVING_THROUGH_JS;
 		gs->leaving_since = gs->host->now;
 	}
-	if (gs->leaving == LEAVING_BY_OWNERS && (gs->host->now - gs->leaving_since >= STEP_DOWN_MS || hub_has_ended(gs->hub, ROLE_JS)))
+	if (gs->leaving == LEAVING_THROUGH_JS && (gs->host->now - gs->leaving_since >= STEP_DOWN_MS || hub_has_ended(gs->hub, ROLE_JS)))
 		gs->leaving = LEAVING_AT_ONCE;
 	if (gs->leaving != before)
 		TAILQ_FOREACH(g, &gs->all, link)
@@ -260,7 +260,7 @@ groups_turn(struct groups *gs)
 	check_fitness(gs);
 	check_leaving(gs);
 	check_reopening(gs);
-	vouch_review(gs->vouched, gs->host);
+	vouch_read_list(gs->vouched, gs->host);
 	core_due = raft_flush(gs->host);
 	report_due = report_turn(gs);
 	/* Send before our own sync: the followers need a network trip as well as a sync. */
@@ -296,7 +296,7 @@ open_store(struct groups *gs, struct err *e)
 	}
 	gs->window = MAX(options_budget(o, WINDOW_BYTES, WINDOW_MEMORY_PARTS), 2 * GROUP_CREDIT_BYTES);
 	gs->host->memory_budget = options_budget(o, RAFT_MEMORY_BUDGET, LOG_MEMORY_PARTS);
-	gs->host->spared_bytes = (uint64_t)SPARED_SEGMENTS * options.segment_bytes;
+	gs->host->kept_for_js_bytes = (uint64_t)SPARED_SEGMENTS * options.segment_bytes;
 	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)
 		gs->store = raft_store_open(gs->disk, gs->host, &options, e);
 	gs->key_id = coding_keys_id(&keys);
@@ -351,7 +351,7 @@ groups_await_successors(void *groups)
 			raft_resign(g->raft);
 			groups_apply_mode(gs, g);
 		}
-		raft_host_leave(gs->host, false);
+		raft_host_announce_absence(gs->host, false);
 	}
 	TAILQ_FOREACH(g, &gs->all, link)
 		if (raft_may_elect_another(g->raft))
@@ -375,7 +375,7 @@ groups_close(void *groups, struct hub *hub)
 		else
 			raft_stop(g->raft);
 	}
-	raft_host_leave(gs->host, restart);
+	raft_host_announce_absence(gs->host, restart);
 	(void)hub_flush(gs->hub);
 	raft_store_stop(gs->store, restart);
 	for (g = TAILQ_FIRST(&gs->all); g != NULL; g = next) {

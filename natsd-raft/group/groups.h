@@ -48,7 +48,7 @@ stored_of(const struct group *g)
  * campaigns then. */
 enum leaving {
 	LEAVING_NO,
-	LEAVING_BY_OWNERS, /* natsd-js is asked to step down */
+	LEAVING_THROUGH_JS, /* natsd-js is asked to step down */
 	LEAVING_AT_ONCE,
 };
 

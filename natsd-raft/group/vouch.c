@@ -37,7 +37,7 @@ is_listed(const char *list, struct str name)
 }
 
 void
-vouch_review(int file, struct raft_host *h)
+vouch_read_list(int file, struct raft_host *h)
 {
 	char list[LIST_BYTES + 1];
 	struct raft_remote *r;

@@ -14,7 +14,7 @@
  * descriptor, or -1 if there is no list. */
 int vouch_open(void);
 
-/* vouch_review - before raft_flush().  Reads the file whenever a pulse is due, and sets `vouched` of each remote. */
-void vouch_review(int file, struct raft_host *);
+/* vouch_read_list - before raft_flush().  Reads the file whenever a pulse is due, and sets `vouched` of each remote. */
+void vouch_read_list(int file, struct raft_host *);
 
 #endif

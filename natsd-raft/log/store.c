@@ -184,7 +184,7 @@ crowds_disk(const struct raft_store *s)
 static bool
 has_room_for_images(const struct raft_store *s)
 {
-	return (s->host->free_bytes > held_bytes(s) + s->host->spared_bytes / 2 || s->host->reserve_bytes > held_bytes(s) + 2 * QUIET_BYTES);
+	return (s->host->free_bytes > held_bytes(s) + s->host->kept_for_js_bytes / 2 || s->host->reserve_bytes > held_bytes(s) + 2 * QUIET_BYTES);
 }
 
 /*

@@ -76,7 +76,7 @@ parcel_seal(struct parcel *p)
 }
 
 void
-parcel_release(struct parcel *p)
+parcel_begin_giving(struct parcel *p)
 {
 	p->state = PARCEL_GIVING;
 	p->given = p->unanswered = 0;

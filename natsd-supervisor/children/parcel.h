@@ -3,7 +3,7 @@
  * supervisor holds, without reading them, for the next front (docs/internals/restart-front.md).
  *
  *	NONE --parcel_open--> FILLING --parcel_seal--> WHOLE <--parcel_recall-- GIVING
- *							  `------parcel_release------^
+ *							  `------parcel_begin_giving------^
  *
  * A zeroed parcel is NONE, and parcel_drop leads there from any state.
  */
@@ -41,12 +41,12 @@ int parcel_take(struct parcel *, struct ctl_msg *);
 int parcel_seal(struct parcel *);
 
 /*
- * parcel_release - begins passing the sockets to a new front, which has been sent GO.
+ * parcel_begin_giving - begins passing the sockets to a new front, which has been sent GO.
  * parcel_recall - keeps them for another front, if that one ended before it was told to serve.
  * parcel_give - sends as many SOCKETS messages as `ctl` and CTL_SOCKETS_WINDOW allow.  0 or -1.
  * parcel_taken - notes the new front's TAKEN reply.  Returns 0, or -1 if none was due.
  */
-void parcel_release(struct parcel *);
+void parcel_begin_giving(struct parcel *);
 void parcel_recall(struct parcel *);
 int parcel_give(struct parcel *, struct ctl *, struct err *);
 int parcel_taken(struct parcel *);

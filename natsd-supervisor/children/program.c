@@ -181,7 +181,7 @@ program_started_as(const char *argv0, const struct program *own, char path[PATH_
 /* The target must have our executable's name: a symbolic link named nats-server may now point to a
  * different server program, which must not be run. */
 bool
-program_follow(const char *started_as, const struct program *own, char path[PATH_MAX])
+program_resolve_start_path(const char *started_as, const struct program *own, char path[PATH_MAX])
 {
 	char real[PATH_MAX];
 

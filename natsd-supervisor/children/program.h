@@ -41,9 +41,9 @@ int program_open_own(struct program *, struct err *);
  * Falls back on own->path if argv0 does not lead to our executable. */
 void program_started_as(const char *argv0, const struct program *own, char path[PATH_MAX]);
 
-/* program_follow - resolves `started_as` to the supervisor executable that it names now.  False: it
+/* program_resolve_start_path - resolves `started_as` to the supervisor executable that it names now.  False: it
  * names none; `path` is unchanged, so that a broken link does not undo an upgrade. */
-bool program_follow(const char *started_as, const struct program *own, char path[PATH_MAX]);
+bool program_resolve_start_path(const char *started_as, const struct program *own, char path[PATH_MAX]);
 
 /* program_is_beside - whether a role's executable was found by its place relative to `own`. */
 bool program_is_beside(enum role, const char *own);

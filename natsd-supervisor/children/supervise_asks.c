@@ -22,7 +22,7 @@ survey_installed(void *ctx)
 	struct supervise *s = ctx;
 	struct installed_survey *v = &s->survey;
 
-	(void)program_follow(s->started_as, &s->own, v->installation);
+	(void)program_resolve_start_path(s->started_as, &s->own, v->installation);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		v->found[i] = program_installed(s->children[i].child.role, v->installation);
 }

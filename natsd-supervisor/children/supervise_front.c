@@ -288,7 +288,7 @@ front_packed(struct supervise *s, const struct ctl_packed *m)
 void
 front_inherits(struct supervise *s)
 {
-	parcel_release(&s->parcel);
+	parcel_begin_giving(&s->parcel);
 	set_deadline(s, step_timeout_ms());
 }
 

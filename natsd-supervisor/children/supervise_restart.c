@@ -297,7 +297,7 @@ open_programs(void *ctx)
 	struct restart *r = &s->restart;
 	bool failed = false;
 
-	if (!program_follow(s->started_as, &s->own, s->installation))
+	if (!program_resolve_start_path(s->started_as, &s->own, s->installation))
 		log_warn("%s no longer leads to a %s, so the programs of %s are used", s->started_as,
 		    path_base(s->own.path), s->installation);
 	log_info("Using the programs that are installed with %s", s->installation);

@@ -92,7 +92,7 @@ disturb_server(struct sim *sim, struct sim_server *s)
 		break;
 	case 3:
 		raft_stop(sim_enter(s));
-		raft_host_leave(s->host, false);
+		raft_host_announce_absence(s->host, false);
 		sim_crash(s);
 		break;
 	default:

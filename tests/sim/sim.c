@@ -147,7 +147,7 @@ sim_suspend(struct sim_server *s)
 {
 	raft_suspend(sim_enter(s));
 	oracle_changed(s, s->raft);
-	raft_host_leave(s->host, true);
+	raft_host_announce_absence(s->host, true);
 	s->synced = s->disk.len;
 	s->suspended = true;
 	sim_crash(s);

@@ -160,7 +160,7 @@ START_TEST(an_announced_pause_keeps_the_leader)
 	term = leader->raft->term;
 	commit_one();
 	sim_run(sim, _i % 4 < 2 ? sim_below(sim, 1000) : 10000);
-	raft_host_leave(sim_enter(paused)->host, true);
+	raft_host_announce_absence(sim_enter(paused)->host, true);
 	FOR_SERVERS(s, sim)
 		sim->arrival[s->number][paused->number] = sim->arrival[paused->number][s->number] = sim->now + 3700;
 	for (int i = 0; i < 100; i++) {
@@ -168,7 +168,7 @@ START_TEST(an_announced_pause_keeps_the_leader)
 		FOR_SERVERS(s, sim)
 			ck_assert(s->raft->leader == leader->id && s->raft->term == term);
 	}
-	raft_host_leave(sim_enter(leader)->host, true); /* and its front never returns */
+	raft_host_announce_absence(sim_enter(leader)->host, true); /* and its front never returns */
 	network_isolate(leader);
 	sim_run(sim, 6000);
 	ck_assert_uint_gt(sim_leader(sim)->raft->term, term);
@@ -289,7 +289,7 @@ START_TEST(a_follower_without_space_catches_up_by_a_snapshot)
 {
 	start_three(_i);
 	third->host->free_bytes = 9 << 20;
-	third->host->spared_bytes = 2 << 20;
+	third->host->kept_for_js_bytes = 2 << 20;
 	if (_i % 2 == 1)
 		network_isolate(third);
 	propose_four_megabytes();
@@ -311,7 +311,7 @@ START_TEST(a_needed_follower_keeps_room_for_a_snapshot)
 {
 	start_three(_i);
 	third->host->free_bytes = 3 << 20;
-	third->host->spared_bytes = 1 << 20;
+	third->host->kept_for_js_bytes = 1 << 20;
 	sim_crash(second);
 	propose_four_megabytes();
 	sim_run(sim, 10000);
@@ -450,7 +450,7 @@ START_TEST(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_
 	start_three(_i);
 	sim_run(sim, 5000);
 	FOR_SERVERS(s, sim)
-		s->host->spared_bytes = 3 << 20;
+		s->host->kept_for_js_bytes = 3 << 20;
 	second->host->free_bytes = 0;
 	sim_run(sim, 500);
 	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
