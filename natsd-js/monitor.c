@@ -18,7 +18,7 @@
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)
 
 /* How long a report waits for exact num_pending counts before it shows the last known ones. */
-#define COUNT_PATIENCE_NS (4 * NS_PER_S)
+#define COUNT_WAIT_MAX_NS (4 * NS_PER_S)
 /* How long a stream is reported as a problem after a full disk made it evict messages. */
 #define EVICTION_SHOWN_NS (3600 * NS_PER_S)
 /* JSON arrays in a stream's report: ordinary consumers, direct consumers, and their Raft groups. */
@@ -234,7 +234,7 @@ write_consumer(struct report *r, struct js_consumer *c)
 	if (c->offline != NULL || c->config->direct != (r->array == 1))
 		return (RESULT_OK);
 	consumer_at_work(c, WORK_REPORT);
-	if (is_unfinished(result = consumer_prepare_info(c)) && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
+	if (is_unfinished(result = consumer_prepare_info(c)) && r->js->now - r->begun_at < COUNT_WAIT_MAX_NS)
 		return (result);
 	list_begin_object(&r->consumer_list);
 	STEPS_UNIT(consumer_info_write_report(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));

@@ -411,7 +411,7 @@ may_stay_open(struct lane *first, int64_t now)
 static bool
 may_wait(struct lane *l, int64_t now)
 {
-	if (lane_is_overtaken(l))
+	if (lane_awaits_bypass_output(l))
 		return (true);
 	return ((l->lazy || l->carried || l->bypassed == l->open) && l->outbox.end == l->outbox.committed &&
 	    may_stay_open(l, now));
@@ -508,7 +508,7 @@ wants_submit(struct lane *first, int64_t now)
 int64_t
 lane_due(struct lane *first, int64_t now)
 {
-	int64_t at = first->carried && !lane_is_overtaken(first) ? first->submit_at : now + STORE_TURN_NS;
+	int64_t at = first->carried && !lane_awaits_bypass_output(first) ? first->submit_at : now + STORE_TURN_NS;
 	struct lane *l;
 
 	if (wants_submit(first, now))

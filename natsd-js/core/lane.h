@@ -288,10 +288,10 @@ lane_cancel_bypass(struct lane *l)
 	l->bypass.cancelled = true;
 }
 
-/* lane_is_overtaken - whether the memory lane still has output to send for this file lane.  Later
+/* lane_awaits_bypass_output - whether the memory lane still has output to send for this file lane.  Later
  * work may depend on that output, so the file lane must not commit or send yet. */
 static inline bool
-lane_is_overtaken(const struct lane *first)
+lane_awaits_bypass_output(const struct lane *first)
 {
 	return (first->memory != NULL && first->memory->outbox.released < first->memory_end);
 }

@@ -314,7 +314,7 @@ send_entry(struct lane *l)
 void
 lane_send(struct lane *l)
 {
-	if (lane_is_overtaken(l))
+	if (lane_awaits_bypass_output(l))
 		return;
 	while (l->outbox.released < l->outbox.committed) {
 		while (l->send_at < l->outbox.committed && send_entry(l))

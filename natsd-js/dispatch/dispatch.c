@@ -13,7 +13,7 @@
 #include "natsd-js/stream/task.h"
 
 /* The longest that a publish waits for space on a full disk; clients time out after 5 s. */
-#define ROOM_PATIENCE_NS (4 * NS_PER_S)
+#define ROOM_WAIT_MAX_NS (4 * NS_PER_S)
 
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
 static struct lane *
@@ -151,7 +151,7 @@ is_busy_for(const struct request *rq)
 static enum result
 make_room(const struct request *rq)
 {
-	return (rq->parked_at != 0 && rq->js->now - rq->parked_at >= ROOM_PATIENCE_NS ? RESULT_OK : overflow_make_room(rq->stream));
+	return (rq->parked_at != 0 && rq->js->now - rq->parked_at >= ROOM_WAIT_MAX_NS ? RESULT_OK : overflow_make_room(rq->stream));
 }
 
 static enum result

@@ -125,9 +125,9 @@ struct source {
 
 #define SOURCE_TIMEOUT "timeout waiting for the origin"
 
-/* source_taken - the origin sequence up to which messages are copied.  For a mirror it first sets
+/* source_copied_seq - the origin sequence up to which messages are copied.  For a mirror it first sets
  * `seq` to the stream's last sequence. */
-uint64_t source_taken(struct source *);
+uint64_t source_copied_seq(struct source *);
 void source_changed(struct source *); /* has the source's state stored with the commit */
 void source_set_lag(struct source *, uint64_t messages);
 void source_set_error(struct source *, struct str json);

@@ -15,7 +15,7 @@
 
 /* A mirror's position is its stream's last sequence, which a purge may move ahead of the origin. */
 uint64_t
-source_taken(struct source *src)
+source_copied_seq(struct source *src)
 {
 	if (src->mirror)
 		src->seq = src->stream->log->last_seq(src->stream);
@@ -153,7 +153,7 @@ take_message(struct source *src, struct request *rq)
 	if (!ack_subject_read(rq->msg.reply, &of) || of.delivery != 1 || of.seq > STORE_SEQ_MAX ||
 	    !str_eq(of.consumer, str_of(src->consumer)))
 		return;
-	if (of.seq <= source_taken(src)) {
+	if (of.seq <= source_copied_seq(src)) {
 		src->number += of.number == src->number + 1;
 	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == RESULT_OK) {
 		src->number++;
@@ -204,6 +204,6 @@ source_skip_to(struct source *src, uint64_t seq)
 	struct proposal p = { .kind = PROPOSE_MESSAGE, .stream = src->stream, .message = &gap };
 	struct api_failure why;
 
-	if (seq > source_taken(src) && seq < STORE_SEQ_MAX && propose(&p, &why) == 0)
+	if (seq > source_copied_seq(src) && seq < STORE_SEQ_MAX && propose(&p, &why) == 0)
 		src->seq = seq;
 }

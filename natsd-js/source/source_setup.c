@@ -210,7 +210,7 @@ ask(struct source *src)
 	struct arena memory = ARENA_INIT;
 	struct str name = given != NULL ? given->name : consumer_name(src, &memory);
 
-	(void)source_taken(src);
+	(void)source_copied_seq(src);
 	if (given != NULL)
 		pub.subject = api_subject(src, &memory, "RESET", name);
 	else

@@ -61,7 +61,7 @@ replay(void *arg, const struct journal_entry *e, struct err *err)
 static bool
 replay_holds(void *arg, const struct journal_entry *e)
 {
-	return (large_holds(owner_of_entry(arg, e), e));
+	return (large_payload_exists(owner_of_entry(arg, e), e));
 }
 
 /* What each owner has of its own to write with. */

@@ -444,13 +444,13 @@ int64_t stream_highest_time(const struct stream *); /* also of messages from bef
  * stream_real_bytes - the same with its ids and its part of the index, and the room for merging that.
  * stream_pinned_garbage - the bytes that stay only for snapshots.
  * stream_release_garbage - ends its snapshots, so that a checkpoint frees those bytes.
- * stream_oldest_end - the messages below this sequence take about so many of its block bytes.  The last one is never among them.
+ * stream_seq_after_oldest_bytes - the messages below this sequence take about so many of its block bytes.  The last one is never among them.
  *	It reads one block at most. */
 uint64_t stream_block_bytes(const struct stream *);
 uint64_t stream_real_bytes(const struct stream *);
 uint64_t stream_pinned_garbage(const struct stream *);
 void stream_release_garbage(struct stream *);
-uint64_t stream_oldest_end(struct stream *, uint64_t bytes);
+uint64_t stream_seq_after_oldest_bytes(struct stream *, uint64_t bytes);
 
 /* ---- messages ---- */
 

@@ -66,7 +66,7 @@ store_tend(struct store *store, struct mono now)
 	discard_more(store_discards(store));
 	heap_tend(store, now);
 	pages_tend(store, now);
-	store_known_trim(store);
+	store_trim_block_tables(store);
 	store_spares_trim(store, now);
 	store_sums_catch_up(store);
 	if (store_retry_reads(store, now))
@@ -80,7 +80,7 @@ store_tend(struct store *store, struct mono now)
 	store_rotation_tend(store, now);
 	store_scrub(store, now);
 	checkpoint_tend_aside(store, now);
-	revival_tend(store, now);
+	offline_probe_tend(store, now);
 }
 
 void

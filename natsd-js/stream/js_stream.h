@@ -67,7 +67,7 @@ struct js_stream {
 	struct fresh_gap {
 		uint64_t commit, first, last;
 		uint64_t subjects; /* one bit for the hash of each removed message's subject */
-	} fresh_gaps[2];
+	} recent_removals[2];
 	/* The stream's size as last added to its account's and lane's totals. */
 	uint64_t used_bytes;
 	unsigned used_replicas; /* where used_bytes is counted in js_account.used_by_replicas */
@@ -120,7 +120,7 @@ struct js_stream {
 	struct stream_loading *loading; /* NULL unless its consumers are being loaded or unloaded */
 	unsigned frozen; /* number of backups that are saving its consumers; requests wait */
 	bool suspect; /* the stream is blamed for an earlier crash of natsd-js */
-	bool has_refused_own; /* its refusal of a server-generated message has been logged */
+	bool has_logged_refusal; /* its refusal of a server-generated message has been logged */
 	bool has_overflowed;  /* its eviction of messages on a full disk has been logged */
 	bool purging; /* what the store removes now is part of a purge */
 

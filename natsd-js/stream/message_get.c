@@ -86,7 +86,7 @@ subject_bits(struct str subject)
 void
 message_track_removal(struct js_stream *s, uint64_t first, uint64_t last, struct str subject)
 {
-	struct fresh_gap *gap = &s->fresh_gaps[s->lane->open % 2];
+	struct fresh_gap *gap = &s->recent_removals[s->lane->open % 2];
 
 	if (gap->commit != s->lane->open)
 		*gap = (struct fresh_gap){ .commit = s->lane->open, .first = first };
@@ -100,7 +100,7 @@ message_vouch_gap(const struct js_stream *s, struct filter filter, uint64_t firs
 {
 	if (s->lane->failure == NULL || stream_is_replicated(s))
 		return (RESULT_OK);
-	for (const struct fresh_gap *gap = s->fresh_gaps; gap < s->fresh_gaps + 2; gap++)
+	for (const struct fresh_gap *gap = s->recent_removals; gap < s->recent_removals + 2; gap++)
 		if (gap->commit > s->lane->durable && MAX(first, gap->first) <= MIN(last, gap->last) &&
 		    (!filter_is_literal(filter) || (gap->subjects & subject_bits(filter.text)) != 0)) {
 			(void)err_set(err, "%s", s->lane->failure);

@@ -101,7 +101,7 @@ evict(struct js_stream *s, uint64_t bytes)
 	uint64_t below;
 
 	bounded_reads_begin();
-	below = stream_oldest_end(s->stored, bytes);
+	below = stream_seq_after_oldest_bytes(s->stored, bytes);
 	if (bounded_reads_end() || below <= stream_first_seq(s->stored))
 		return (false);
 	if (!asks_leader(s))

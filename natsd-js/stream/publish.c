@@ -557,8 +557,8 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 	enum result r;
 
 	publish_begin(&p, s, FROM_SERVER, &m);
-	if ((r = publish_now(&p)) == RESULT_ERROR && !s->has_refused_own) {
-		s->has_refused_own = true;
+	if ((r = publish_now(&p)) == RESULT_ERROR && !s->has_logged_refusal) {
+		s->has_logged_refusal = true;
 		log_warn("stream " STREAM_FMT " refuses a message of the server: %s (further refusals are not logged)", STREAM_ARG(s),
 		    p.why.text);
 	}

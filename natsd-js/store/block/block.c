@@ -377,7 +377,7 @@ block_kill_pairs(struct block *b, struct rd *in)
 
 /* ---- what is known, as long as there is room for it ---- */
 
-#define KNOWINGS 16u /* until it is looked how much they take */
+#define TRIM_AFTER_LOADS 16u /* until it is looked how much they take */
 
 static size_t
 known_bytes(const struct block *b)
@@ -410,13 +410,13 @@ block_forget(struct block *b)
 }
 
 void
-store_known_trim(struct store *store)
+store_trim_block_tables(struct store *store)
 {
 	size_t sum = 0, most = store->options.read_cache / 2;
 
-	if (store->blocks->knowings < KNOWINGS)
+	if (store->blocks->table_loads < TRIM_AFTER_LOADS)
 		return;
-	store->blocks->knowings = 0;
+	store->blocks->table_loads = 0;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		for (uint32_t i = 0; i < s->blocks->count; i++)
 			sum += known_bytes(s->blocks->list[i]);

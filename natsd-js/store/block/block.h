@@ -87,7 +87,7 @@ struct block {
 	uint32_t *steps;     /* offset of the first message in each BLOCK_STEP sequences; 0: none */
 	uint32_t steps_room;
 	uint32_t sought; /* reads served without loading `steps` */
-	bool used;	 /* accessed since the last store_known_trim(), which then spares it */
+	bool used;	 /* accessed since the last store_trim_block_tables(), which then spares it */
 
 	/* Tables for finding messages by subject. */
 	bool searched;		   /* its hashes are in the cache of searched blocks */
@@ -202,7 +202,7 @@ struct block_cache { /* block state that all streams of one struct store share *
 	struct spares spares;
 	size_t hashes_bytes; /* memory for the subject hashes of blocks not in `searched` */
 	TAILQ_HEAD(, block) searched; /* blocks with cached hashes, last searched first */
-	unsigned knowings;	      /* blocks whose detail was loaded since store_known_trim() last looked */
+	unsigned table_loads;	      /* blocks whose detail was loaded since store_trim_block_tables() last looked */
 	uint64_t deadlines;	      /* entries in the `deadlines` heaps of all blocks */
 	struct block_reads *reads; /* Only read.c knows the open files and the bytes read last. */
 	struct contents_page pages[4];
@@ -214,7 +214,7 @@ struct block_cache { /* block state that all streams of one struct store share *
 	uint64_t large_bytes, bundled_bytes;
 	/* In the directory's first struct store only: large_bytes summed over all of them. */
 	_Atomic uint64_t all_large_bytes;
-	uint64_t large_heads; /* bytes of all large records since the last checkpoint began */
+	uint64_t large_bytes_since_cut; /* bytes of all large records since the last checkpoint began */
 	/* Submit number of the last commit for which a publisher to a busy stream waits. */
 	uint64_t awaited_ticket;
 	/* Streams that write bundles (large.h) in commit awaited_ticket. */
@@ -298,9 +298,9 @@ void block_kill(struct block *, uint32_t number);
 /* block_kill_pairs - marks the encoded ranges (store/FORMAT) as removed, as far as they lie within
  * the block.  -1: no memory. */
 int block_kill_pairs(struct block *, struct rd *);
-/* store_known_trim - if the blocks' in-memory tables exceed their budget, frees those that can be
+/* store_trim_block_tables - if the blocks' in-memory tables exceed their budget, frees those that can be
  * reloaded from the files.  Call it only between operations. */
-void store_known_trim(struct store *);
+void store_trim_block_tables(struct store *);
 /* block_numbered - the block with this file number, even one kept only for a snapshot; or NULL. */
 struct block *block_numbered(struct stream *, uint32_t number);
 /* stream_gone_add - has the next checkpoint delete the block's file or, with `keep`, set it aside.
@@ -489,25 +489,25 @@ bool store_retry_reads(struct store *, struct mono now);
 
 /* load.c: loading a block's tables from its file */
 /*
- * block_know - makes sure that the block's `dead` bitmap is loaded; block_learn is its slow path.
+ * block_need_removals - makes sure that the block's `dead` bitmap is loaded; block_load_removals is its slow path.
  * block_steps - also loads the offsets of the messages.
  * The tables stay valid until one of these is called for another block.
  */
-enum result block_learn(struct block *, struct err *);
+enum result block_load_removals(struct block *, struct err *);
 
 static inline enum result
-block_know(struct block *b, struct err *err)
+block_need_removals(struct block *b, struct err *err)
 {
 	/* Checks that a disk read is allowed here, even if the block is in memory this time. */
 	disk_may_read(!b->stream->store->options.in_memory);
 	b->used = true;
-	return (block_is_known(b) ? RESULT_OK : block_learn(b, err));
+	return (block_is_known(b) ? RESULT_OK : block_load_removals(b, err));
 }
 
 /*
- * block_know_in_time - block_know with a time limit.  WAIT_READ: the disk has not answered in time.
+ * block_need_removals_in_time - block_need_removals with a time limit.  WAIT_READ: the disk has not answered in time.
  */
-enum result block_know_in_time(struct block *);
+enum result block_need_removals_in_time(struct block *);
 
 enum result block_steps(struct block *, struct err *);
 /* block_contents - the table of subjects and offsets at the end of the block's file, read on
@@ -518,8 +518,8 @@ enum result block_verify(struct block *, struct err *);
 
 /* Defined in messages.c. */
 /* A message's size for limits and stream info, as nats-server counts it for this storage type. */
-uint64_t stream_counts(const struct stream *, const struct store_message *);
-uint64_t stream_counts_record(const struct stream *, const struct record *);
+uint64_t stream_message_size(const struct stream *, const struct store_message *);
+uint64_t stream_record_size(const struct stream *, const struct record *);
 /* stream_live_next - finds the first message at or after `seq`; *found is 0 if there is none.
  * RESULT_ERROR: a block cannot be read. */
 enum result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);

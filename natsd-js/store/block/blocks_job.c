@@ -182,7 +182,7 @@ blocks_cut_undo(struct stream *s, struct blocks_job *j)
 void
 block_cache_cut(struct store *store)
 {
-	store->blocks->large_heads = 0;
+	store->blocks->large_bytes_since_cut = 0;
 }
 
 /* ---- landing ---- */

@@ -45,7 +45,7 @@ enum result
 block_deadlines_load(struct block *b, struct err *err)
 {
 	struct heap *d = &b->deadlines;
-	enum result result = block_know(b, err);
+	enum result result = block_need_removals(b, err);
 	uint32_t popped = 0;
 	unsigned gaps = 0;
 

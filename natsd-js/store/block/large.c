@@ -211,7 +211,7 @@ large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
 	store->blocks->large_bytes += n;
 	store->blocks->bundled_bytes += l->is_bundle ? n : 0;
 	store->shared->owners[0]->blocks->all_large_bytes += n;
-	store->blocks->large_heads += n;
+	store->blocks->large_bytes_since_cut += n;
 }
 
 const struct extent *

@@ -99,7 +99,7 @@ stream_apply_advance(struct stream *s, uint64_t last)
 	if (blocks_reserve(s) != 0)
 		return (-1);
 	/* A small gap becomes part of the block that goes on behind it. */
-	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || is_unfinished(known = block_know_in_time(b))) {
+	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || is_unfinished(known = block_need_removals_in_time(b))) {
 		block_seal(b);
 		removed_add(s, s->last_seq + 1, last);
 		stream_ends_at(s, last, s->last_time);
@@ -215,7 +215,7 @@ erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
 
 		if (seq < b->first || seq > b->last)
 			continue;
-		if (block_know(b, err) != RESULT_OK)
+		if (block_need_removals(b, err) != RESULT_OK)
 			return (-1);
 		if (block_dead(b, number))
 			continue;

@@ -80,7 +80,7 @@ know_take(struct knowing *k, unsigned gaps, bool all)
 	b->steps = k->fresh.steps;
 	b->steps_room = k->fresh.steps_room;
 	b->detail = BLOCK_PLACES_KNOWN;
-	b->stream->store->blocks->knowings++;
+	b->stream->store->blocks->table_loads++;
 	block_clip(b);
 	if (gaps > 0)
 		store_report(b->stream->store, false,
@@ -197,7 +197,7 @@ places_take(struct block *b, struct block *fresh)
 	b->steps_room = fresh->steps_room;
 	if (b->detail == BLOCK_DEAD_KNOWN)
 		b->detail = BLOCK_PLACES_KNOWN;
-	b->stream->store->blocks->knowings++;
+	b->stream->store->blocks->table_loads++;
 }
 
 static struct contents *
@@ -260,7 +260,7 @@ dead_are_said(const struct block *b)
 }
 
 enum result
-block_learn(struct block *b, struct err *err)
+block_load_removals(struct block *b, struct err *err)
 {
 	struct knowing k = { .b = b };
 	enum result result;
@@ -291,7 +291,7 @@ block_learn(struct block *b, struct err *err)
 }
 
 enum result
-block_know_in_time(struct block *b)
+block_need_removals_in_time(struct block *b)
 {
 	const struct store *store = b->stream->store;
 
@@ -299,8 +299,8 @@ block_know_in_time(struct block *b)
 	if (block_is_known(b))
 		return (RESULT_OK);
 	if (store->replaying || store->options.read_only)
-		return (block_know(b, NULL));
-	return (STORE_TRY(block_know(b, NULL)));
+		return (block_need_removals(b, NULL));
+	return (STORE_TRY(block_need_removals(b, NULL)));
 }
 
 static int
@@ -353,7 +353,7 @@ enum result
 block_verify(struct block *b, struct err *err)
 {
 	struct knowing k = { .b = b };
-	enum result result = block_know(b, err);
+	enum result result = block_need_removals(b, err);
 
 	if (result != RESULT_OK)
 		return (result);

@@ -16,7 +16,7 @@ store_message_bytes(const struct store_message *m)
 }
 
 uint64_t
-stream_counts(const struct stream *s, const struct store_message *m)
+stream_message_size(const struct stream *s, const struct store_message *m)
 {
 	if (s->store->options.in_memory)
 		return (16 + m->subject.n + m->headers.n + m->payload.n);
@@ -24,11 +24,11 @@ stream_counts(const struct stream *s, const struct store_message *m)
 }
 
 uint64_t
-stream_counts_record(const struct stream *s, const struct record *r)
+stream_record_size(const struct stream *s, const struct record *r)
 {
 	struct store_message m = { .subject = r->subject, .headers = r->headers, .payload = r->payload };
 
-	return (stream_counts(s, &m));
+	return (stream_message_size(s, &m));
 }
 
 enum result
@@ -41,7 +41,7 @@ stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *er
 
 		if (b->live == 0)
 			continue;
-		if (block_know(b, err) != RESULT_OK)
+		if (block_need_removals(b, err) != RESULT_OK)
 			return (RESULT_ERROR);
 		number = block_live_next(b, number < b->head ? b->head : number);
 		if (number != INDEX_NONE) {
@@ -61,7 +61,7 @@ stream_first_live(const struct stream *s)
 
 		if (b->live == 0)
 			continue;
-		if (block_know_in_time(b) != RESULT_OK)
+		if (block_need_removals_in_time(b) != RESULT_OK)
 			return (b->first + b->head);
 		if (b->live == 0)
 			continue;
@@ -110,7 +110,7 @@ stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err 
 
 	s->blocks->hint = block_find_index(s, seq);
 	b = block_find(s, seq);
-	result = b == NULL ? stream_ready(s, err) : block_know(b, err);
+	result = b == NULL ? stream_ready(s, err) : block_need_removals(b, err);
 	if (result == RESULT_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
 		result = RESULT_NONE;
 	else if (result == RESULT_OK)
@@ -143,7 +143,7 @@ next_live_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, s
 		uint32_t number = seq > b->first ? (uint32_t)(seq - b->first) : 0;
 		bool whole = b->live == block_numbers(b);
 
-		if (b->live == 0 || (!whole && ((result = block_know(b, err)) != RESULT_OK ||
+		if (b->live == 0 || (!whole && ((result = block_need_removals(b, err)) != RESULT_OK ||
 		    (number = block_live_next(b, number)) == INDEX_NONE)))
 			continue;
 		*first = b->first + number;

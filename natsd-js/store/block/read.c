@@ -582,7 +582,7 @@ seek_record(void *arg, const struct record *r, uint32_t offset)
 		k->offset = offset;
 	if (r->type == RECORD_MESSAGE && r->seq >= k->b->first && r->seq <= k->b->last &&
 	    !block_dead(k->b, (uint32_t)(r->seq - k->b->first)))
-		k->intact += stream_counts_record(k->b->stream, r);
+		k->intact += stream_record_size(k->b->stream, r);
 	return (0);
 }
 

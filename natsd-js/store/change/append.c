@@ -37,7 +37,7 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 
 	if (b != NULL && large && !takes_large(b))
 		return (block_new(s, seq));
-	if (b != NULL && !b->sealed && !b->broken && block_know_in_time(b) == RESULT_OK &&
+	if (b != NULL && !b->sealed && !b->broken && block_need_removals_in_time(b) == RESULT_OK &&
 	    (b->live == 0 || b->len + n <= s->store->options.block_bytes) && b->live < LIVE_MAX &&
 	    b->len + (uint64_t)n + 4096 <= UINT32_MAX && seq - b->last - 1 <= BLOCK_GAP_MAX &&
 	    seq - b->first < BLOCK_NUMBERS_MAX / 2)
@@ -50,7 +50,7 @@ static void
 take(struct stream *s, struct block *b, struct subject_sum *sum, const struct record *r,
     uint32_t offset)
 {
-	uint64_t bytes = stream_counts_record(s, r);
+	uint64_t bytes = stream_record_size(s, r);
 
 	block_put(b, r, offset, sum != NULL ? sum->tag : subject_tag(r->subject), bytes);
 	if (clock_guard_is_surprised(&s->store->clock, r->time))
@@ -58,8 +58,8 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	if (r->expires != 0 && r->expires != STORE_NEVER)
 		stream_expires(s, r->expires);
 	if (s->removal->max_age > 0 && r->expires != STORE_NEVER &&
-	    (s->removal->expires == 0 || stream_too_old(s, r->time) < s->removal->expires))
-		stream_expires(s, stream_too_old(s, r->time));
+	    (s->removal->expires == 0 || stream_age_deadline(s, r->time) < s->removal->expires))
+		stream_expires(s, stream_age_deadline(s, r->time));
 	if (sum != NULL)
 		subjects_count_in(&s->sums->subjects, sum, r->seq);
 	if (sum == NULL || sum->count == 1)

@@ -9,7 +9,7 @@
 #include "natsd-js/store/block/list.h"
 
 /* Periods for which a refused expiry is remembered; each lasts EXPIRE_AGAIN_NS / 2. */
-#define EXPIRE_WHILES 3u
+#define EXPIRE_PERIODS 3u
 
 struct stream_removal {
 	struct stream *stream;
@@ -29,7 +29,7 @@ struct stream_removal {
 	int64_t expires;  /* earliest wall time at which a message may expire; 0: never */
 	struct wheel_timer timer;
 	/* Sequences whose expiry the store's user has refused, by period, the current one first. */
-	struct seqset refused[EXPIRE_WHILES];
+	struct seqset refused[EXPIRE_PERIODS];
 	int64_t refused_at;		      /* when the period of refused[0] began */
 };
 
@@ -75,10 +75,10 @@ void purge_forget(struct stream *);
 void over_forget(struct stream *);
 
 /* Defined in expire.c. */
-/* stream_too_old - when a message with this timestamp reaches max_age.
+/* stream_age_deadline - when a message with this timestamp reaches max_age.
  * stream_expires - sets the stream's timer, because a message may expire at this wall time. */
 static inline int64_t
-stream_too_old(const struct stream *s, int64_t time)
+stream_age_deadline(const struct stream *s, int64_t time)
 {
 	return (time > INT64_MAX - s->removal->max_age ? INT64_MAX : time + s->removal->max_age);
 }

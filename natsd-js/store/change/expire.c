@@ -52,7 +52,7 @@ expires_again(struct stream *s, int64_t least)
 			when = b->expires;
 	}
 	for (uint32_t i = 0; i < s->timeline.count && s->removal->max_age > 0; i++) {
-		int64_t at = stream_too_old(s, s->timeline.falls[i].aging.oldest);
+		int64_t at = stream_age_deadline(s, s->timeline.falls[i].aging.oldest);
 
 		if (at != INT64_MAX && (when == 0 || at < when))
 			when = at;
@@ -66,8 +66,8 @@ expires_again(struct stream *s, int64_t least)
 	(void)bounded_reads_end();
 	if (result == RESULT_ERROR)
 		when = least;
-	else if (result == RESULT_OK && (when == 0 || stream_too_old(s, m.time) < when))
-		when = stream_too_old(s, m.time);
+	else if (result == RESULT_OK && (when == 0 || stream_age_deadline(s, m.time) < when))
+		when = stream_age_deadline(s, m.time);
 	s->removal->expires = 0;
 	if (s->store->expiry->wheel != NULL)
 		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
@@ -142,7 +142,7 @@ struct expiring {
 static bool
 was_refused(const struct stream *s, uint64_t seq)
 {
-	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
+	for (unsigned i = 0; i < EXPIRE_PERIODS; i++)
 		if (seqset_has(&s->removal->refused[i], seq))
 			return (true);
 	return (false);
@@ -151,12 +151,12 @@ was_refused(const struct stream *s, uint64_t seq)
 static void
 refused_forget(struct stream *s, int64_t now)
 {
-	struct seqset oldest = s->removal->refused[EXPIRE_WHILES - 1];
+	struct seqset oldest = s->removal->refused[EXPIRE_PERIODS - 1];
 
 	if (now >= s->removal->refused_at && now - s->removal->refused_at < EXPIRE_AGAIN_NS / 2)
 		return;
 	seqset_clear(&oldest);
-	memmove(&s->removal->refused[1], &s->removal->refused[0], (EXPIRE_WHILES - 1) * sizeof(oldest));
+	memmove(&s->removal->refused[1], &s->removal->refused[0], (EXPIRE_PERIODS - 1) * sizeof(oldest));
 	s->removal->refused[0] = oldest;
 	s->removal->refused_at = now;
 }
@@ -469,6 +469,6 @@ stream_removal_free(struct stream *s)
 	expiry_forget(s);
 	if (s->store->expiry->wheel != NULL)
 		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
-	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
+	for (unsigned i = 0; i < EXPIRE_PERIODS; i++)
 		seqset_free(&s->removal->refused[i]);
 }

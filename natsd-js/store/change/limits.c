@@ -30,7 +30,7 @@ first_bytes(struct stream *s, struct subject_sum *sum)
 	if (subject_settle(s, sum, NULL) != RESULT_OK ||
 	    stream_load(s, sum->first, &m, NULL) != RESULT_OK)
 		return (0);
-	return (stream_counts(s, &m));
+	return (stream_message_size(s, &m));
 }
 
 /*
@@ -44,7 +44,7 @@ stream_admits(struct stream *s, const struct stream_limits *l, const struct stor
 	bool by_subject = l->discard_new && l->max_per_subject > 0;
 	struct subject_sum *sum = by_subject ? stream_sum(s, m->subject) : NULL;
 	bool full = subject_is_full(sum, l);
-	uint64_t bytes = stream_counts(s, m);
+	uint64_t bytes = stream_message_size(s, m);
 
 	if (l->max_msg_size > 0 && m->headers.n + m->payload.n > l->max_msg_size)
 		return ("message size exceeds maximum allowed");

@@ -77,7 +77,7 @@ sum_prepare(struct stream *s, struct str subject, struct err *err)
 static int
 drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct err *err)
 {
-	enum result result = block_know(b, err);
+	enum result result = block_need_removals(b, err);
 	struct record r;
 	uint32_t n;
 
@@ -92,7 +92,7 @@ drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct 
 		if (result != RESULT_OK && result != RESULT_DAMAGED)
 			break;
 		if (result == RESULT_OK)
-			drop_message(b, n, &r, stream_counts_record(b->stream, &r));
+			drop_message(b, n, &r, stream_record_size(b->stream, &r));
 		else /* max_bytes must not evict others for it until the recount */
 			drop_message(b, n, NULL, r.bytes);
 		block_kill(b, n);
@@ -221,7 +221,7 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 		recount_request(s);
 	if (s->removal->aging.from > last)
 		aging_move(&s->removal->aging, last + 1, s->removal->aging.oldest);
-	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
+	for (unsigned i = 0; i < EXPIRE_PERIODS; i++)
 		seqset_cut(&s->removal->refused[i], last);
 	stream_renew_state(s); /* ranges that it knows are void */
 	return (0);
@@ -234,7 +234,7 @@ stream_apply_erase(struct stream *s, uint64_t seq, struct err *err)
 	struct block *b = block_find(s, seq);
 	uint64_t done;
 
-	if (b == NULL || block_know(b, err) != RESULT_OK)
+	if (b == NULL || block_need_removals(b, err) != RESULT_OK)
 		return (b == NULL ? 0 : -1);
 	if (block_dead(b, (uint32_t)(seq - b->first)))
 		return (0);
@@ -304,7 +304,7 @@ static enum result
 live_at(struct stream *s, uint64_t seq, struct err *err)
 {
 	struct block *b = block_find(s, seq);
-	enum result result = b == NULL ? stream_ready(s, err) : block_know(b, err);
+	enum result result = b == NULL ? stream_ready(s, err) : block_need_removals(b, err);
 
 	if (result == RESULT_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
 		result = RESULT_NONE;

@@ -42,7 +42,7 @@ find(const struct tree *t, struct str key)
 }
 
 bool
-small_is_listed(struct str key)
+small_is_in_catalogue(struct str key)
 {
 	return (str_eq(key, STORE_SUBJECTS));
 }
@@ -302,7 +302,7 @@ journal_small(struct stream *s, struct str key, struct str value, struct err *er
 	wr_str16(&out, key);
 	wr_bytes(&out, value.p, value.n);
 	residue_journal_small(s, key, value);
-	if (small_is_listed(key))
+	if (small_is_in_catalogue(key))
 		store_touch_catalogue(s->store);
 	return (RESULT_OK);
 }

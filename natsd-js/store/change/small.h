@@ -39,9 +39,9 @@ struct smalls {
 	struct residue residue;
 };
 
-/* small_is_listed - whether the key's value is also stored in the catalogue, the list of all
+/* small_is_in_catalogue - whether the key's value is also stored in the catalogue, the list of all
  * streams. */
-bool small_is_listed(struct str key);
+bool small_is_in_catalogue(struct str key);
 int small_set(struct stream *, struct str key, struct str value);
 void small_unset(struct stream *, struct str key);
 void small_free(struct stream *);

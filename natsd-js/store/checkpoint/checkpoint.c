@@ -235,7 +235,7 @@ only_expiries(const struct store *store)
 	const struct store_commit *c = store->commit;
 
 	return (c->expiry_bytes > 0 && c->expiry_bytes == c->loose_bytes &&
-	    store->blocks->tail_bytes + store->blocks->large_heads == 0 && !store->catalogue_dirty &&
+	    store->blocks->tail_bytes + store->blocks->large_bytes_since_cut == 0 && !store->catalogue_dirty &&
 	    !has_files_to_delete(store));
 }
 

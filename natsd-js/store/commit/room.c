@@ -22,7 +22,7 @@
 uint64_t
 commit_waiting_bytes(const struct store *store)
 {
-	return (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads);
+	return (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_bytes_since_cut);
 }
 
 bool

@@ -139,7 +139,7 @@ open_reserve(struct store *store, struct err *err)
 	struct reserve_options options = { .read_only = store->options.read_only, .guard = KEYS_FILE,
 		.keeps_unsynced = store->options.journal.policy == JOURNAL_INTERVAL };
 
-	options.refusal = keys_refusal(store->shared->refusal);
+	options.refusal = keys_placeholder(store->shared->refusal);
 	return (store->options.in_memory ? 0 : reserve_open(store->below, store->top, &options, err));
 }
 

@@ -26,7 +26,7 @@ verifies(const uint8_t *p, size_t n)
 }
 
 /* Reads the file `keys`.  With -1, errno is ENOENT: it is missing; EINVAL: damaged; ENOTSUP: of a
- * later format; ENODATA: it is the placeholder that keys_refusal makes. */
+ * later format; ENODATA: it is the placeholder that keys_placeholder makes. */
 static int
 keys_load(struct store *store)
 {
@@ -80,7 +80,7 @@ keys_save(struct store *store, struct err *err)
 }
 
 struct str
-keys_refusal(uint8_t bytes[static 32])
+keys_placeholder(uint8_t bytes[static 32])
 {
 	struct wr out = wr_of(bytes, KEYS_HEAD + 8);
 

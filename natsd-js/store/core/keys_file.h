@@ -25,11 +25,11 @@ int keys_allow_packing(struct store *, struct err *);
 int keys_set_format(struct store *, enum store_format, struct err *);
 
 /*
- * keys_refusal - builds in `bytes` a placeholder for the file `keys` that every release refuses.
+ * keys_placeholder - builds in `bytes` a placeholder for the file `keys` that every release refuses.
  * It keeps the store from being opened without its reserve file while that holds data
  * (store/FORMAT, section 12).
  */
 #define KEYS_FILE "keys"
-struct str keys_refusal(uint8_t bytes[static 32]);
+struct str keys_placeholder(uint8_t bytes[static 32]);
 
 #endif

@@ -76,7 +76,7 @@ struct store_shared {
 	struct store *owners[STORE_OWNERS_MAX];
 	unsigned count;
 	struct disk *disk, *below; /* shared by all owners; see struct store */
-	uint8_t refusal[32]; /* buffer for keys_refusal, borrowed by the reserve file's layer */
+	uint8_t refusal[32]; /* buffer for keys_placeholder, borrowed by the reserve file's layer */
 	struct coding_keys keys;
 	pthread_mutex_t lock; /* guards `coding`, and the files that checkpoint threads share */
 	struct store_coding coding;

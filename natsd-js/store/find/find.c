@@ -55,7 +55,7 @@ enum result
 subject_seek(struct block *b, struct str subject, uint32_t from, bool prev, uint32_t *number,
     struct err *err)
 {
-	enum result result = block_know(b, err);
+	enum result result = block_need_removals(b, err);
 	struct contents *c;
 
 	*number = INDEX_NONE;
@@ -193,7 +193,7 @@ last_of(struct stream *s, struct str subject, uint64_t upto, uint64_t *seq, stru
 	struct sum sum;
 
 	*seq = 0;
-	if (result != RESULT_OK || !stream_sum_look(s, subject, &sum))
+	if (result != RESULT_OK || !stream_sum_peek(s, subject, &sum))
 		return (result);
 	if (sum.last_old) { /* what is found out is kept */
 		at = stream_sum(s, subject);

@@ -28,7 +28,7 @@ span_has(struct span span, uint64_t seq)
 static enum result
 count_block(struct block *b, uint64_t first, uint64_t last, uint64_t *n, struct err *err)
 {
-	if (b->live > 0 && (first > b->first || last < b->last) && block_know(b, err) != RESULT_OK)
+	if (b->live > 0 && (first > b->first || last < b->last) && block_need_removals(b, err) != RESULT_OK)
 		return (RESULT_ERROR);
 	if (b->live == 0)
 		return (RESULT_OK);
@@ -78,7 +78,7 @@ count_all(struct stream *s, uint64_t from, struct filter_state *st, struct err *
 	while (result == RESULT_OK && st->first_seq != 0 && i > 0 && st->last_seq == 0) {
 		struct block *b = s->blocks->list[--i];
 
-		if (b->live > 0 && (result = block_know(b, err)) == RESULT_OK && b->live > 0)
+		if (b->live > 0 && (result = block_need_removals(b, err)) == RESULT_OK && b->live > 0)
 			st->last_seq = b->first + block_live_prev(b, block_numbers(b) - 1);
 	}
 	return (result != RESULT_OK ? RESULT_ERROR :
@@ -213,7 +213,7 @@ span_step(struct stream_filter *f, struct span *span, bool subtract, struct err 
 	enum result result;
 
 	if (b != NULL && b->live > 0 && b->first <= span->high) {
-		if (block_know(b, err) != RESULT_OK)
+		if (block_need_removals(b, err) != RESULT_OK)
 			return (RESULT_ERROR);
 		if (f->list.state == LIST_BROAD)
 			return (count_by_reading(f, b, span, subtract, err));

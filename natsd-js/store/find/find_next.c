@@ -229,7 +229,7 @@ search_step(struct stream_filter *f, struct candidates *k, uint64_t *at, uint64_
 	from = number_from(b, *at);
 	to = number_upto(b, last);
 	sought = is_sought(f, b);
-	result = sought ? subject_seek(b, f->subjects[0], from, false, &n, err) : block_know(b, err);
+	result = sought ? subject_seek(b, f->subjects[0], from, false, &n, err) : block_need_removals(b, err);
 	if (result != RESULT_OK)
 		return (RESULT_ERROR);
 	if (!sought)
@@ -259,7 +259,7 @@ search_step_back(struct stream_filter *f, struct candidates *k, uint64_t *at, ui
 		*at = (b == NULL || b->first < first ? first : b->first) - 1;
 		return (RESULT_NONE);
 	}
-	if (block_know(b, err) != RESULT_OK)
+	if (block_need_removals(b, err) != RESULT_OK)
 		return (RESULT_ERROR);
 	from = number_from(b, first);
 	n = candidate_prev(&f->list, k, b, &from, number_upto(b, *at));
@@ -300,7 +300,7 @@ scan_for_key(struct stream *s, struct str key, const struct sum *sum, struct sto
 			break;
 		if (b->live == 0) {
 			at = b->last + 1;
-		} else if (block_know(b, err) != RESULT_OK) {
+		} else if (block_need_removals(b, err) != RESULT_OK) {
 			result = RESULT_ERROR;
 		} else {
 			to = number_upto(b, sum->last);
@@ -348,7 +348,7 @@ sum_get(struct stream_filter *f, struct str subject, struct sum *sum)
 	const struct subject_sum *known;
 
 	if (!f->literal)
-		return (stream_sum_look(f->stream, subject, sum));
+		return (stream_sum_peek(f->stream, subject, sum));
 	known = stream_sum(f->stream, subject);
 	if (known != NULL)
 		*sum = sum_of(known);

@@ -59,7 +59,7 @@ period_at_time(struct stream *s, uint32_t period, int64_t time, uint64_t *seq, s
 
 		if (b->live == 0 || (b->last <= last && b->last_time < time))
 			continue;
-		if ((result = block_know(b, err)) != RESULT_OK ||
+		if ((result = block_need_removals(b, err)) != RESULT_OK ||
 		    (result = within_at_time(b, number_from(b, first), end, time, &number, err)) != RESULT_OK)
 			return (result);
 		if (number < end) {

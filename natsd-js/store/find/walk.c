@@ -147,7 +147,7 @@ look_up_subject(struct walk *w)
 		return;
 	if (known != NULL)
 		sum = sum_of(known);
-	if (known != NULL || stream_sum_look(w->stream, subject, &sum))
+	if (known != NULL || stream_sum_peek(w->stream, subject, &sum))
 		report(w, subject, &sum);
 }
 

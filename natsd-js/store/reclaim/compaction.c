@@ -92,7 +92,7 @@ allowed_bytes(const struct block *b, bool tight)
 }
 
 uint64_t
-compaction_leaves(const struct block *b)
+block_compacted_bytes(const struct block *b)
 {
 	return (b->live == block_numbers(b) ? b->len : MIN(b->len, live_bytes(b)));
 }
@@ -105,7 +105,7 @@ is_worth_rewriting(const struct block *b)
 	uint64_t records = block_numbers(b) - b->omitted, least = MAX(b->len / STORE_TIGHT_PART, SLACK_LEAST);
 
 	return (store_level(b->stream->store) >= LEVEL_CLEARING && records > b->live &&
-	    b->len * (records - b->live) / records >= least && b->len - compaction_leaves(b) >= least);
+	    b->len * (records - b->live) / records >= least && b->len - block_compacted_bytes(b) >= least);
 }
 
 static bool
@@ -134,7 +134,7 @@ sparsest(const struct stream *s, uint32_t last_block)
 
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
-		double ratio = (double)b->len / (double)((is_worth_rewriting(b) ? compaction_leaves(b) : allowed_bytes(b, tight)) + 2);
+		double ratio = (double)b->len / (double)((is_worth_rewriting(b) ? block_compacted_bytes(b) : allowed_bytes(b, tight)) + 2);
 
 		if (ratio > best_ratio && b->number <= last_block && b->pins == 0 &&
 		    !b->broken && !extent_on_way(b)) {

@@ -32,7 +32,7 @@ stream_block_bytes(const struct stream *s)
 
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
-		live += compaction_leaves(s->blocks->list[i]);
+		live += block_compacted_bytes(s->blocks->list[i]);
 	return (file_bytes_of(s, live));
 }
 
@@ -77,7 +77,7 @@ stream_pinned_garbage(const struct stream *s)
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		const struct block *b = s->blocks->list[i];
 
-		bytes += b->pins > 0 ? b->len - compaction_leaves(b) : 0;
+		bytes += b->pins > 0 ? b->len - block_compacted_bytes(b) : 0;
 	}
 	return (file_bytes_of(s, bytes + ghost_bytes(s)));
 }
@@ -183,20 +183,20 @@ footprint_landed(struct stream *s, uint64_t plain_bytes, uint64_t file_bytes)
 static uint64_t
 end_within(struct block *b, uint64_t bytes)
 {
-	uint64_t counted = (uint64_t)((double)bytes * (double)b->bytes / (double)compaction_leaves(b)), seq = b->first, next;
+	uint64_t counted = (uint64_t)((double)bytes * (double)b->bytes / (double)block_compacted_bytes(b)), seq = b->first, next;
 	struct stream *s = b->stream;
 	struct store_message m;
 
 	while (counted > 0 && stream_live_next(s, seq, &next, NULL) == RESULT_OK && next != 0 && next < s->last_seq &&
 	    stream_load(s, next, &m, NULL) == RESULT_OK) {
-		counted -= MIN(counted, stream_counts(s, &m));
+		counted -= MIN(counted, stream_message_size(s, &m));
 		seq = next + 1;
 	}
 	return (seq);
 }
 
 uint64_t
-stream_oldest_end(struct stream *s, uint64_t bytes)
+stream_seq_after_oldest_bytes(struct stream *s, uint64_t bytes)
 {
 	uint64_t end;
 	uint32_t i = 0;
@@ -205,8 +205,8 @@ stream_oldest_end(struct stream *s, uint64_t bytes)
 		return (0);
 	if (may_be_packed(s) && s->compaction->packed_share > 0)
 		bytes = (uint64_t)((double)bytes / s->compaction->packed_share);
-	for (; i + 1 < s->blocks->count && compaction_leaves(s->blocks->list[i]) <= bytes; i++)
-		bytes -= compaction_leaves(s->blocks->list[i]);
+	for (; i + 1 < s->blocks->count && block_compacted_bytes(s->blocks->list[i]) <= bytes; i++)
+		bytes -= block_compacted_bytes(s->blocks->list[i]);
 	STEPS_UNIT(end = s->blocks->list[i]->live == 0 ? s->blocks->list[i]->first : end_within(s->blocks->list[i], bytes));
 	return (MIN(end, s->last_seq));
 }

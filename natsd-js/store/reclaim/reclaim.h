@@ -58,13 +58,13 @@ struct store_reclaim {
 /*
  * compaction_stage - before a checkpoint: does one slice of compaction.
  * compaction_landed - the stream's checkpoint has succeeded; asks for another one if work is left.
- * compaction_leaves - about the bytes that the block would take without its removed messages.
+ * block_compacted_bytes - about the bytes that the block would take without its removed messages.
  * compaction_run - how many small blocks from index `at` on can be merged: 0, or at least 2.
  *	*bytes is what the merge reads, at most one block's size.
  */
 enum result compaction_stage(struct store *);
 void compaction_landed(struct stream *);
-uint64_t compaction_leaves(const struct block *);
+uint64_t block_compacted_bytes(const struct block *);
 uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 
 /*

@@ -31,7 +31,7 @@ move_record(void *arg, const struct record *found, uint32_t offset)
 	offset = to->len;
 	if (block_prepare(to, r.seq) != 0 || block_write_record(to, &r) != 0)
 		return (-1);
-	block_put(to, &r, offset, subject_tag(r.subject), stream_counts_record(to->stream, &r));
+	block_put(to, &r, offset, subject_tag(r.subject), stream_record_size(to->stream, &r));
 	if (r.expires != 0 && r.expires != STORE_NEVER)
 		stream_expires(to->stream, r.expires);
 	return (0);
@@ -40,7 +40,7 @@ move_record(void *arg, const struct record *found, uint32_t offset)
 static int
 move_block(struct moving *m, struct block *b, struct err *err)
 {
-	enum result result = block_know(b, err);
+	enum result result = block_need_removals(b, err);
 
 	if (result != RESULT_OK)
 		return (-1);

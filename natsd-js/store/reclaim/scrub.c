@@ -54,7 +54,7 @@ static uint64_t
 scrub(struct block *b, uint64_t from)
 {
 	uint64_t until = steps_taken() + SCRUB_STEPS, bytes = 0;
-	enum result result = block_know(b, NULL);
+	enum result result = block_need_removals(b, NULL);
 	uint32_t n = from > b->first ? (uint32_t)(from - b->first) : 0;
 	struct record r;
 

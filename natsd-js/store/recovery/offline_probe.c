@@ -115,7 +115,7 @@ store_wants_reopening(struct store *store)
 }
 
 void
-revival_tend(struct store *store, struct mono now)
+offline_probe_tend(struct store *store, struct mono now)
 {
 	struct revival *x = &store->recovery->revival;
 	const struct stream *s;

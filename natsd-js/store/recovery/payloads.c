@@ -119,7 +119,7 @@ series_holds(struct stream *s, const struct series *x)
 }
 
 bool
-large_holds(struct store *store, const struct journal_entry *e)
+large_payload_exists(struct store *store, const struct journal_entry *e)
 {
 	struct stream *s = store_by_uid(store, e->owner);
 	struct large_head h;

@@ -511,7 +511,7 @@ replay_small(struct stream *s, struct rd *in)
 
 	if (key.n == 0)
 		return (0);
-	if (small_is_listed(key))
+	if (small_is_in_catalogue(key))
 		store_touch_catalogue(s->store);
 	if (value.n > 0)
 		return (small_set(s, key, value));

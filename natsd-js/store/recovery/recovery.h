@@ -85,12 +85,12 @@ int restore_replay(struct store *, struct stream *, const struct journal_entry *
 void store_forget_hidden(struct store *);
 
 /* Defined in offline_probe.c. */
-void revival_tend(struct store *, struct mono now);
+void offline_probe_tend(struct store *, struct mono now);
 
 /* Defined in payloads.c. */
-/* large_holds - whether the payload to which a journal record refers has reached its block file.
+/* large_payload_exists - whether the payload to which a journal record refers has reached its block file.
  * false: the commit counts as never made. */
-bool large_holds(struct store *, const struct journal_entry *);
+bool large_payload_exists(struct store *, const struct journal_entry *);
 int replay_large(struct stream *, const struct journal_entry *, struct err *);
 int replay_series(struct stream *, const struct journal_entry *, struct err *);
 

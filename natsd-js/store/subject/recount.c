@@ -128,7 +128,7 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 		return (0);
 	c->next = number + 1;
 	c->found++;
-	c->bytes += stream_counts_record(s, r);
+	c->bytes += stream_record_size(s, r);
 	if (r->seq < s->sums->recount.next)
 		return (0);
 	if (count_message(s, r) != 0)
@@ -145,7 +145,7 @@ count_block(struct block *b, struct err *err)
 	struct counting c = { .b = b };
 	struct stream *s = b->stream;
 	struct steps_held held = steps_hold();
-	enum result result = block_know(b, err);
+	enum result result = block_need_removals(b, err);
 
 	s->sums->recount.block = 0;
 	if (result == RESULT_OK)
@@ -176,7 +176,7 @@ count_some(struct block *b, struct err *err)
 	uint32_t n = rc->next > b->first ? (uint32_t)(rc->next - b->first) : 0;
 	struct record r;
 
-	if (steps_slice() == 0 || (n > 0 && rc->block != b->number) || block_know(b, NULL) != RESULT_OK)
+	if (steps_slice() == 0 || (n > 0 && rc->block != b->number) || block_need_removals(b, NULL) != RESULT_OK)
 		return (count_block(b, err));
 	if (n == 0) {
 		rc->block = b->number;
@@ -187,7 +187,7 @@ count_some(struct block *b, struct err *err)
 			return (RESULT_OK);
 		if (block_read(b, b->first + n, &r, NULL) != RESULT_OK || count_message(s, &r) != 0)
 			return (count_block(b, err));
-		rc->block_bytes += stream_counts_record(s, &r);
+		rc->block_bytes += stream_record_size(s, &r);
 		steps_take(COUNT_STEPS);
 	}
 	block_recounted(b, rc->block_bytes);

@@ -427,7 +427,7 @@ look(struct stream *s, struct str subject, struct sum *sum)
 }
 
 bool
-stream_sum_look(struct stream *s, struct str subject, struct sum *sum)
+stream_sum_peek(struct stream *s, struct str subject, struct sum *sum)
 {
 	bool found;
 

@@ -81,9 +81,9 @@ struct subject_sum *stream_sum_later(struct stream *, struct str subject);
 void store_sums_catch_up(struct store *);
 enum result stream_sums_catch_up(struct stream *);
 uint64_t stream_sums_count(struct stream *);
-/* stream_sum_look - copies a subject's count and sequences without caching them, so that readers do
+/* stream_sum_peek - copies a subject's count and sequences without caching them, so that readers do
  * not evict the entries of writers.  false: the subject has no messages. */
-bool stream_sum_look(struct stream *, struct str subject, struct sum *);
+bool stream_sum_peek(struct stream *, struct str subject, struct sum *);
 /* stream_sums_answered - whether the preceding lookups can be trusted.  RESULT_ERROR: a read timed
  * out, or the counts are unreliable. */
 enum result stream_sums_answered(const struct stream *, struct err *);

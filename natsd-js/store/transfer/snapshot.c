@@ -63,7 +63,7 @@ seek(struct snapshot *x, uint64_t *seq, struct err *err)
 {
 	for (*seq = 0; x->pins.block_at < x->pins.block_count; pins_pass(&x->pins)) {
 		struct pinned *p = &x->pins.blocks[x->pins.block_at];
-		enum result result = block_know(p->block, err);
+		enum result result = block_need_removals(p->block, err);
 
 		if (result != RESULT_OK || (*seq = pinned_next(x, p)) != 0)
 			return (result);

@@ -229,7 +229,7 @@ START_TEST(a_loaded_block_has_tables_of_its_size)
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
 
-		must(block_know(b, &err), &err);
+		must(block_need_removals(b, &err), &err);
 		ck_assert_uint_eq(b->steps_room, block_numbers(b) / BLOCK_STEP + 1);
 		ck_assert_uint_eq(b->dead_words, block_numbers(b) / 64 + 1);
 	}

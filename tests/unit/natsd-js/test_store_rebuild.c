@@ -69,7 +69,7 @@ expect_counts(void)
 	char text[16];
 
 	for (unsigned i = 0; i < SUBJECTS; i++) {
-		ck_assert(stream_sum_look(rig.stream, name_of(i, text), &sum));
+		ck_assert(stream_sum_peek(rig.stream, name_of(i, text), &sum));
 		ck_assert_uint_eq(sum.count, counts[i]);
 		bytes += sum.count * store_message_bytes(&(struct store_message){ .subject = str_of(text) });
 	}
