@@ -4,7 +4,7 @@
  * A structure that several workers reach has one part for each rule.  The member is named
  * unchecked_*, and an accessor states the rule:
  *
- *	#define route_books(r) OWNED(owner_is(ROUTE_WORKER), (r)->unchecked_books)
+ *	#define route_control(r) OWNED(owner_is(ROUTE_WORKER), (r)->unchecked_control)
  *
  * Builds with kill points or a sanitizer abort at an access that breaks the rule, whether or not it
  * would have raced.  In any other build an accessor is the address of its part.

@@ -14,7 +14,7 @@
  * guess_member() makes one random draw per this many members, so that failed draws cost less than
  * ranking all members.
  */
-#define MEMBERS_A_DRAW 4u
+#define MEMBERS_PER_DRAW 4u
 /* With more members on links than this, queue_claim_of() samples them instead of ranking each. */
 #define CLAIM_RANKED_MAX 16u
 
@@ -246,7 +246,7 @@ guess_member(const struct delivery *d, const struct group *g)
 	if (d->search != NULL || d->msg->far)
 		return (NULL);
 	span = best_span(d, g);
-	for (uint32_t draws = (span.to - span.from + MEMBERS_A_DRAW - 1) / MEMBERS_A_DRAW; draws > 0; draws--) {
+	for (uint32_t draws = (span.to - span.from + MEMBERS_PER_DRAW - 1) / MEMBERS_PER_DRAW; draws > 0; draws--) {
 		struct sub *s = draw_in(d->w, g, span);
 
 		if (rank_of(d, g, s) == span.rank)

@@ -334,7 +334,7 @@ trail_return(struct delivery *d)
 	struct worker *w = d->w;
 	struct way_back way;
 
-	if (!find_way_back(d->msg, &way) || way_back_place(way.groups, d->search->queue) < 0)
+	if (!find_way_back(d->msg, &way) || way_back_group_index(way.groups, d->search->queue) < 0)
 		return (false);
 	return (return_by(d, &way, enters_here(w, &way) ? way.outlet : w->hooks->outlet_towards(w, d->account, way.entry.p)));
 }

@@ -67,7 +67,7 @@ way_back_read(struct str bytes, struct way_back *way)
 }
 
 int
-way_back_place(struct str names, struct str group)
+way_back_group_index(struct str names, struct str group)
 {
 	for (int place = 0; names.n > 0; place++)
 		if (str_eq(str_cut(&names, ' '), group))

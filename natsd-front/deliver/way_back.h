@@ -60,7 +60,7 @@ int way_back_write(const struct way_back *, struct buf *);
 /* way_back_read - decodes `bytes`; the result points into them.  False: empty or malformed. */
 bool way_back_read(struct str bytes, struct way_back *);
 
-/* way_back_place - the index of `group` in the space-separated `names`; -1: it is not there. */
-int way_back_place(struct str names, struct str group);
+/* way_back_group_index - the index of `group` in the space-separated `names`; -1: it is not there. */
+int way_back_group_index(struct str names, struct str group);
 
 #endif

@@ -13,7 +13,7 @@
 
 #define PAUSE_MS 1000
 #define JITTER_MS 100
-#define URLS_A_LINE_MAX 256u /* most URLs taken from one INFO; the rest are ignored */
+#define URLS_PER_INFO_MAX 256u /* most URLs taken from one INFO; the rest are ignored */
 /*
  * After this many short-lived connections in a row, a discovered cluster is redialled only after
  * PAUSE_MS, like a configured one.
@@ -79,7 +79,7 @@ add_urls(struct remote_cluster *r, const struct json_strs *urls)
 {
 	struct buf text = BUF_INIT(LINK_ADDRESS_MAX + sizeof("nats://"));
 
-	for (unsigned i = 0; i < urls->n && i < URLS_A_LINE_MAX; i++) {
+	for (unsigned i = 0; i < urls->n && i < URLS_PER_INFO_MAX; i++) {
 		text.len = 0;
 		if (urls->list[i].n != 0 &&
 		    buf_addf(&text, "nats://" STR_FMT, STR_ARG(urls->list[i])) == 0 &&
@@ -344,7 +344,7 @@ remote_clusters_inherit(struct gateways *all, struct str name, struct str urls)
 
 	if (r == NULL)
 		return (NULL);
-	for (unsigned i = 0; urls.n > 0 && i < URLS_A_LINE_MAX; i++) {
+	for (unsigned i = 0; urls.n > 0 && i < URLS_PER_INFO_MAX; i++) {
 		struct str url = str_cut(&urls, '\n');
 
 		if (is_new_url(r, url))

@@ -128,7 +128,7 @@ leaf_on_connect(struct server_link *link, struct str json)
 		conn_close(c, REASON_PROTOCOL);
 	} else if (auth_keep(c, &login) != 0) {
 		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
-	} else if (leaf_keep_statement(l, json)) {
+	} else if (leaf_save_handshake_json(l, json)) {
 		leaf_own(l)->phase = LEAF_LOGIN;
 		c->parser.connect_only = false;
 		link_deadline(link, 0);
@@ -202,12 +202,12 @@ replace_former(struct leaf *l)
 	bool found = false;
 	struct leaf *old;
 
-	if (home == NULL || leaf_peer(l)->name[0] == '\0' || leaf_shown(l)->remote_account == NULL)
+	if (home == NULL || leaf_peer(l)->name[0] == '\0' || leaf_public(l)->remote_account == NULL)
 		return (false);
 	LIST_FOREACH(old, &leaf_roster(home)->leaves, in_account) {
-		if (leaf_shown(old)->is_dialled || strcmp(leaf_peer(old)->name, leaf_peer(l)->name) != 0 ||
+		if (leaf_public(old)->is_dialled || strcmp(leaf_peer(old)->name, leaf_peer(l)->name) != 0 ||
 		    strcmp(leaf_peer(old)->cluster, leaf_peer(l)->cluster) != 0 ||
-		    !str_eq(str_of(leaf_shown(old)->remote_account), str_of(leaf_shown(l)->remote_account)))
+		    !str_eq(str_of(leaf_public(old)->remote_account), str_of(leaf_public(l)->remote_account)))
 			continue;
 		found = true;
 		if (leaf_post(old)->verdict == NULL)
@@ -229,7 +229,7 @@ leaf_admit(struct leaf *l)
 
 	links_lock(l->all->links);
 	if (replace_former(l)) {
-		leaf_own(l)->phase = LEAF_SUCCESSION;
+		leaf_own(l)->phase = LEAF_AWAIT_PREVIOUS;
 		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
 		link_deadline(leaf_link(l), NS_PER_MS);
 	} else if (leaf_within_limit(l) && leaf_permit_accepted(l)) {

@@ -113,7 +113,7 @@ leaf_bind(struct leaf *l, struct str name)
 
 	if (limits == NULL)
 		conn_close(leaf_conn(l), REASON_MISSING_ACCOUNT);
-	else if (leaf_shown(l)->home != NULL)
+	else if (leaf_public(l)->home != NULL)
 		auth_rebind(leaf_conn(l), limits, NULL);
 	else
 		(void)auth_bind_to(leaf_conn(l), limits, NULL);
@@ -142,9 +142,9 @@ leaf_within_limit(struct leaf *l)
 		return (false);
 	if ((leaf_roster(home)->max_leafs = room) < 0)
 		return (true);
-	if (leaf_shown(l)->home == NULL)
+	if (leaf_public(l)->home == NULL)
 		room -= home->account->remote_leafs;
-	older = leaf_shown(l)->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&leaf_roster(home)->leaves);
+	older = leaf_public(l)->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&leaf_roster(home)->leaves);
 	for (; older != NULL; older = LIST_NEXT(older, in_account))
 		room -= !leaf_has_left(older, leaf_worker(l));
 	if (room <= 0)

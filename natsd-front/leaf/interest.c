@@ -64,11 +64,11 @@ connection_share(struct leaf *l, const struct worker *by, const struct interest_
 	const struct sub *s;
 
 	if (key->queue.n == 0)
-		return (sub_map_find(&leaf_shown_conn(l)->subs, key->subject) != NULL);
+		return (sub_map_find(&leaf_public_conn(l)->subs, key->subject) != NULL);
 	sid->len = 0;
 	if (buf_addf(sid, STR_FMT " " STR_FMT, STR_ARG(key->subject), STR_ARG(key->queue)) != 0)
 		leaf_dismiss(l, by, leaf_close_for_memory);
-	s = sub_map_find(&leaf_shown_conn(l)->subs, buf_str(sid));
+	s = sub_map_find(&leaf_public_conn(l)->subs, buf_str(sid));
 	return (s == NULL ? 0 : sub_weight(s));
 }
 
@@ -87,7 +87,7 @@ own_share(struct leaf *l, const struct worker *by, struct interest_key key, unsi
 static void
 announce(struct leaf *l, const struct worker *by, struct str subject, struct str queue, uint64_t weight)
 {
-	if (leaf_may_announce(l, leaf_shown(l)->receive, subject, queue))
+	if (leaf_may_announce(l, leaf_public(l)->receive, subject, queue))
 		leaf_post_sub(l, by, subject, queue, weight);
 }
 
@@ -173,18 +173,18 @@ offer_js_api(struct leaf *l)
 
 	if (!leaf_is_spoke(l) && leaf_peer(l)->filter->fence == JS_FENCE_CLIENTS &&
 	    (o->jetstream || imports_forward_api(o)) &&
-	    (leaf_shown(l)->receive == NULL || permit_publish_some(leaf_shown(l)->receive, api)))
+	    (leaf_public(l)->receive == NULL || permit_publish_some(leaf_public(l)->receive, api)))
 		leaf_post_sub(l, leaf_worker(l), api, STR_NONE, 1);
 }
 
 void
 leaf_announce_all(struct leaf *l)
 {
-	announce(l, leaf_worker(l), str_of(leaf_shown(l)->home->loop_subject), STR_NONE, 1);
+	announce(l, leaf_worker(l), str_of(leaf_public(l)->home->loop_subject), STR_NONE, 1);
 	if (leaf_worker(l)->shared->gateways != NULL)
 		announce(l, leaf_worker(l), STR("_GR_.>"), STR_NONE, 1);
 	offer_js_api(l);
-	interest_walk(l->all->links, leaf_shown(l)->home->account, announce_entry, l);
+	interest_walk(l->all->links, leaf_public(l)->home->account, announce_entry, l);
 }
 
 /* ---- new permissions ---- */
@@ -199,7 +199,7 @@ review_entry(void *ctx, const struct interest_key *key, const struct interest_co
 {
 	const struct review *r = ctx;
 	struct leaf *l = r->leaf;
-	bool allowed = leaf_may_announce(l, leaf_shown(l)->receive, key->subject, key->queue);
+	bool allowed = leaf_may_announce(l, leaf_public(l)->receive, key->subject, key->queue);
 	uint64_t weight = visible_weight(l, key, counts);
 
 	if (weight != 0 && allowed != leaf_may_announce(l, r->former, key->subject, key->queue))
@@ -209,7 +209,7 @@ review_entry(void *ctx, const struct interest_key *key, const struct interest_co
 void
 leaf_announce_difference(struct leaf *l, const struct permit *former_receive)
 {
-	interest_walk(l->all->links, leaf_shown(l)->home->account, review_entry,
+	interest_walk(l->all->links, leaf_public(l)->home->account, review_entry,
 	    &(struct review){ l, former_receive });
 }
 

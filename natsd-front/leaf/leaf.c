@@ -38,7 +38,7 @@ forget_statement(struct leaf *l)
 }
 
 bool
-leaf_keep_statement(struct leaf *l, struct str json)
+leaf_save_handshake_json(struct leaf *l, struct str json)
 {
 	forget_statement(l);
 	leaf_own(l)->statement = BUF_INIT(json.n);
@@ -65,7 +65,7 @@ leaf_take_names(struct leaf *l, struct str server, struct str cluster)
 bool
 leaf_take_remote_account(struct leaf *l, struct str name)
 {
-	return (keep_text(l, &leaf_shown_to_change(l)->remote_account, name));
+	return (keep_text(l, &leaf_public_to_change(l)->remote_account, name));
 }
 
 void
@@ -214,7 +214,7 @@ static void
 restore_permit(struct conn *c, const struct permit *from)
 {
 	(void)from;
-	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_shown(leaf_of(c))->receive;
+	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_public(leaf_of(c))->receive;
 }
 
 /*
@@ -227,7 +227,7 @@ enter_list(struct leaf *l, struct leaf_account *home)
 	struct leaf *newer = NULL, *other;
 
 	LIST_FOREACH(other, &leaf_roster(home)->leaves, in_account) {
-		if (!l->all->links->is_inheriting || leaf_shown_conn(other)->cid < leaf_conn(l)->cid)
+		if (!l->all->links->is_inheriting || leaf_public_conn(other)->cid < leaf_conn(l)->cid)
 			break;
 		newer = other;
 	}
@@ -250,7 +250,7 @@ leaf_join(struct leaf *l, struct leaf_account *home)
 	leaf_announce_mappings(l, home);
 	interest_update(c->worker);
 	enter_list(l, home);
-	leaf_shown_to_change(l)->home = home;
+	leaf_public_to_change(l)->home = home;
 	leaf_own(l)->phase = LEAF_ESTABLISHED;
 	leaf_recall_limit(l);
 	c->account->leafs++;
@@ -285,10 +285,10 @@ leave_account(struct leaf *l, struct worker *w)
 {
 	links_lock(l->all->links);
 	LIST_REMOVE(leaf_to_unlist(l), in_account);
-	leaf_shown(l)->home->spokes -= leaf_is_spoke(l);
-	leaf_shown(l)->home->account->leafs--;
-	if (--leaf_mapped(leaf_shown(l)->home, w)->leaves == 0)
-		leaf_withdraw_mappings(w, leaf_shown(l)->home);
+	leaf_public(l)->home->spokes -= leaf_is_spoke(l);
+	leaf_public(l)->home->account->leafs--;
+	if (--leaf_mapped(leaf_public(l)->home, w)->leaves == 0)
+		leaf_withdraw_mappings(w, leaf_public(l)->home);
 	links_unlock(l->all->links);
 	w->leafs--;
 }
@@ -309,20 +309,20 @@ end(struct conn *c)
 	client_event_end(c);
 	if (leaf_own(l)->phase == LEAF_PROXY_TLS && c->reason == REASON_TLS_HANDSHAKE)
 		conn_log(c, LOG_LVL_ERROR, "proxy TLS handshake failed");
-	if (leaf_shown(l)->home != NULL)
+	if (leaf_public(l)->home != NULL)
 		leaf_post_end(l);
 	c->worker->shared->pub[c->worker->index].leaf_conns--;
 	link_end(leaf_link(l), leaf_own(l)->remote != NULL ? leaf_own(l)->remote->address : NULL);
-	if (leaf_shown(l)->home != NULL)
+	if (leaf_public(l)->home != NULL)
 		leave_account(l, c->worker);
 	if (leaf_own(l)->remote != NULL)
 		remote_lost(leaf_own(l)->remote);
 	link_filter_retire(c->worker->shared->qsbr, leaf_peer(l)->filter);
 	forget_greeting(l);
-	permit_free(leaf_shown(l)->receive);
+	permit_free(leaf_public(l)->receive);
 	claimed_release(leaf_own(l)->claimed);
 	ticket_end(l);
-	free(leaf_shown(l)->remote_account);
+	free(leaf_public(l)->remote_account);
 	free(leaf_own(l)->domain);
 	forget_statement(l);
 	qsbr_retire(c->worker->shared->qsbr, &l->retire, leaf_free);
@@ -354,7 +354,7 @@ check_user(struct conn *c)
 }
 
 void
-leaf_note_proof(struct leaf *l)
+leaf_save_login_digest(struct leaf *l)
 {
 	const struct auth_user *unused;
 
@@ -365,7 +365,7 @@ static void
 authenticated(struct conn *c)
 {
 	if (c->link != NULL)
-		leaf_note_proof(leaf_of(c));
+		leaf_save_login_digest(leaf_of(c));
 	check_user(c);
 }
 
@@ -378,7 +378,7 @@ reloaded(struct conn *c)
 	if (l == NULL)
 		return;
 	/* A connection that still waits for admission has logged in under the old settings. */
-	if (leaf_own(l)->phase == LEAF_SUCCESSION)
+	if (leaf_own(l)->phase == LEAF_AWAIT_PREVIOUS)
 		conn_close(c, REASON_CLIENT_CLOSED);
 	if (c->state == CONN_CLOSING || !leaf_is_established(c))
 		return;
@@ -388,7 +388,7 @@ reloaded(struct conn *c)
 		return;
 	links_lock(l->all->links);
 	if (leaf_within_limit(l))
-		leaf_announce_mappings(l, leaf_shown(l)->home);
+		leaf_announce_mappings(l, leaf_public(l)->home);
 	links_unlock(l->all->links);
 }
 
@@ -411,7 +411,7 @@ ping_due(struct conn *c)
 {
 	enum leaf_phase phase = leaf_own(leaf_of(c))->phase;
 
-	if (phase == LEAF_SUCCESSION) {
+	if (phase == LEAF_AWAIT_PREVIOUS) {
 		leaf_admit(leaf_of(c));
 		return;
 	}

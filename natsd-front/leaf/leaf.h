@@ -41,7 +41,7 @@
 enum leaf_phase {
 	LEAF_CONNECT, /* this phase and the next two are for accepted connections */
 	LEAF_LOGIN,
-	LEAF_SUCCESSION, /* waits until the same server's previous connection has ended */
+	LEAF_AWAIT_PREVIOUS, /* waits until the same server's previous connection has ended */
 	LEAF_PROXY_TLS, /* the phases from here to LEAF_ADMISSION are for dialled connections */
 	LEAF_PROXY_RESPONSE,
 	LEAF_FIRST_TLS,
@@ -138,7 +138,7 @@ struct leaf_own MEMBERS(
  * The part of a leaf connection that other workers may read under links_lock().  Once the
  * connection is established, its own worker takes that lock to change it.
  */
-struct leaf_shown MEMBERS(
+struct leaf_public MEMBERS(
 	DERIVED(struct leaf_account *home) /* NULL unless it is established */
 	KEPT(bool is_dialled, conn.listener)
 	/* The account's name on the other server; NULL: it has sent none. */
@@ -149,7 +149,7 @@ struct leaf_shown MEMBERS(
 struct leaf MEMBERS(
 	/* Must be first: pointers to it are cast to this struct. */
 	KEPT(struct leaf_own unchecked_own, link)
-	KEPT(struct leaf_shown unchecked_shown, leaf.remote_account)
+	KEPT(struct leaf_public unchecked_public, leaf.remote_account)
 	TRANSIENT(struct leaf_post unchecked_post) /* guarded by links_lock() */
 	DERIVED(LIST_ENTRY(leaf) in_account) /* entry in leaf_roster.leaves */
 	TRANSIENT(struct qsbr_head retire)
@@ -163,9 +163,9 @@ struct leaf MEMBERS(
 #define leaf_post(l) OWNED(owner_has_lock(), (l)->unchecked_post)
 #define leaf_to_unlist(l) OWNED(owner_has_lock(), *(l))
 
-#define LEAF_MAY_CHANGE(l) (owner_is((l)->worker) && ((l)->unchecked_shown.home == NULL || owner_has_lock()))
-#define leaf_shown(l) OWNED_SHOWN((l)->worker, (l)->unchecked_shown)
-#define leaf_shown_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_shown)
+#define LEAF_MAY_CHANGE(l) (owner_is((l)->worker) && ((l)->unchecked_public.home == NULL || owner_has_lock()))
+#define leaf_public(l) OWNED_SHOWN((l)->worker, (l)->unchecked_public)
+#define leaf_public_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_public)
 
 /*
  * Access to the link's facts about the other server: names, source, isolation and filter.  Other
@@ -178,7 +178,7 @@ struct leaf MEMBERS(
  * Read access to the connection's cid, start time and subscriptions.  Other workers need
  * links_lock(), and may use it only while leaf_has_left() is false.
  */
-#define leaf_shown_conn(l) \
+#define leaf_public_conn(l) \
 	OWNED_CONST(owner_is((l)->worker) || (owner_has_lock() && (l)->unchecked_post.verdict == NULL), \
 	    *(l)->unchecked_own.link.conn)
 
@@ -242,7 +242,7 @@ struct learned_limit {
 	struct mono until;
 };
 
-struct leaves_books { /* the state that only ROUTE_WORKER may access */
+struct leaves_control { /* the state that only ROUTE_WORKER may access */
 	struct id_table remotes; /* by their index in the configuration, plus one */
 	struct tls_context *default_tls;
 	bool stopped;
@@ -266,11 +266,11 @@ struct leaves {
 	int64_t port;
 	struct interest_observer interest;
 	struct cluster_observer cluster;
-	struct leaves_books unchecked_books;
+	struct leaves_control unchecked_control;
 	struct leaves_shared unchecked_shared;
 };
 
-#define leaves_books(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_books)
+#define leaves_control(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_control)
 #define leaves_shared(all) OWNED(owner_has_lock(), (all)->unchecked_shared)
 #define leaves_settings(all) (OWNED(owner_is(ROUTE_WORKER), *(all)->w)->settings)
 
@@ -355,8 +355,8 @@ extern const struct conn_kind leaf_http_kind;
 
 struct leaf *leaf_new(struct conn *);
 void leaf_set_timing(struct leaf *);
-bool leaf_keep_statement(struct leaf *, struct str json);
-void leaf_note_proof(struct leaf *);
+bool leaf_save_handshake_json(struct leaf *, struct str json);
+void leaf_save_login_digest(struct leaf *);
 bool leaf_take_names(struct leaf *, struct str server, struct str cluster);
 bool leaf_take_remote_account(struct leaf *, struct str);
 void leaf_take_abilities(struct leaf *, bool headers, int64_t protocol);
@@ -379,7 +379,7 @@ void leaf_greet(struct conn *);
 void leaf_on_peer_info(struct leaf *, const struct link_info *);
 void leaf_on_connect(struct server_link *, struct str json);
 void leaf_logged_in(struct conn *);
-/* leaf_admit - establishes a logged-in connection.  A timer calls it again in LEAF_SUCCESSION. */
+/* leaf_admit - establishes a logged-in connection.  A timer calls it again in LEAF_AWAIT_PREVIOUS. */
 void leaf_admit(struct leaf *);
 void leaf_send_urls(struct leaf *);
 /* leaf_take_connect - after the login: binds the account, and checks and applies the CONNECT. */
@@ -440,14 +440,14 @@ enum keeping leaf_transport_keeping(const struct leaf *);
 bool leaf_permit_accepted(struct leaf *);
 bool leaf_permit_dialled(struct leaf *, const struct link_info *);
 /*
- * leaf_permit_again - applies new permissions that the hub has sent on an established connection.
+ * leaf_update_permissions - applies new permissions that the hub has sent on an established connection.
  */
-void leaf_permit_again(struct leaf *, const struct link_info *);
+void leaf_update_permissions(struct leaf *, const struct link_info *);
 /*
- * leaf_fence_is_current - whether the current settings would block the same JetStream and MQTT
+ * leaf_js_filter_is_current - whether the current settings would block the same JetStream and MQTT
  * subjects on this connection as its handshake did.
  */
-bool leaf_fence_is_current(const struct leaf *);
+bool leaf_js_filter_is_current(const struct leaf *);
 void leaf_write_permissions(const struct leaf *, struct json_out *);
 /* leaf_user_digest - a hash of the user's permissions.  A NULL user counts as unrestricted. */
 uint64_t leaf_user_digest(const struct auth_user *);

@@ -53,9 +53,9 @@ leaf_keeping(const struct conn *c)
 
 	if (c->state != CONN_OPEN) /* its login is being checked again after a reload */
 		return (UNKEPT_LOGIN);
-	if (!leaf_fence_is_current(l))
+	if (!leaf_js_filter_is_current(l))
 		return (UNKEPT_LEAF_SETTINGS);
-	if (leaf_shown(l)->is_dialled)
+	if (leaf_public(l)->is_dialled)
 		return (leaf_transport_keeping(l));
 	if (leaf_peer(l)->cluster[0] != '\0' && str_eq(str_of(leaf_peer(l)->cluster), cluster_name(leaf_options(l))))
 		return (UNKEPT_LEAF_SETTINGS);
@@ -68,15 +68,15 @@ leaf_pack(const struct conn *c, struct image_out *out)
 	const struct leaf *l = leaf_of(c);
 
 	link_pack(c, IMAGE_KIND_LEAF, out);
-	if (leaf_shown(l)->is_dialled)
+	if (leaf_public(l)->is_dialled)
 		remote_pack(leaf_own(l)->remote, out);
 	else
 		auth_pack(c, out);
 	image_put_leaf(out, &(struct image_leaf){ .account = c->account->id,
 	    .statement = buf_str(&leaf_own(l)->statement),
 	    .name = str_of(c->labels->name), .domain = str_of(leaf_own(l)->domain),
-	    .remote_account = str_of(leaf_shown(l)->remote_account),
-	    .loop_subject = str_of(leaf_shown(l)->home->loop_subject), .compression = (uint8_t)leaf_own(l)->compression,
+	    .remote_account = str_of(leaf_public(l)->remote_account),
+	    .loop_subject = str_of(leaf_public(l)->home->loop_subject), .compression = (uint8_t)leaf_own(l)->compression,
 	    .max_payload = leaf_own(l)->peer_max_payload, .takes_large = leaf_own(l)->peer_takes_large,
 	    .largest_sent = leaf_own(l)->largest_sent,
 	    .next_ticket = leaf_own(l)->tickets.next, .redeemed_end = leaf_own(l)->tickets.redeemed_end,
@@ -99,7 +99,7 @@ leaf_inherit(struct conn *c, struct err *e)
 		return (err_set(e, "this server or worker has no such leaf connections"));
 	if (leaf_new(c) == NULL)
 		return (err_set(e, "no memory"));
-	leaf_shown_to_change(leaf_of(c))->is_dialled = is_dialled;
+	leaf_public_to_change(leaf_of(c))->is_dialled = is_dialled;
 	c->parser.connect_only = !is_dialled;
 	return (0);
 }
@@ -107,7 +107,7 @@ leaf_inherit(struct conn *c, struct err *e)
 static int
 on_login(struct leaf *l, const struct image_login *r, struct err *e)
 {
-	if (leaf_shown(l)->is_dialled || r->state != IMAGE_LOGIN_PASSED ||
+	if (leaf_public(l)->is_dialled || r->state != IMAGE_LOGIN_PASSED ||
 	    (r->admitted_jwt.n != 0 && leaf_worker(l)->settings->leaf_users != NULL))
 		return (err_set(e, "it does not fit its connection"));
 	leaf_own(l)->phase = LEAF_LOGIN;
@@ -123,10 +123,10 @@ greet_accepted(struct leaf *l, const struct image_leaf *r)
 {
 	char why[JSON_RECORD_WHY_MAX];
 
-	leaf_note_proof(l);
+	leaf_save_login_digest(l);
 	return (leaf_connect_read(r->statement, &leaf_own(l)->greeting->connect, &leaf_own(l)->greeting->arena,
 	    why) == 0 &&
-	    leaf_keep_statement(l, r->statement) && leaf_take_connect(l) && leaf_permit_accepted(l));
+	    leaf_save_handshake_json(l, r->statement) && leaf_take_connect(l) && leaf_permit_accepted(l));
 }
 
 /*
@@ -170,13 +170,13 @@ on_leaf(struct leaf *l, const struct image_leaf *r, struct err *e)
 {
 	bool joined;
 
-	if (leaf_own(l)->phase != (leaf_shown(l)->is_dialled ? LEAF_ADMISSION : LEAF_LOGIN) ||
+	if (leaf_own(l)->phase != (leaf_public(l)->is_dialled ? LEAF_ADMISSION : LEAF_LOGIN) ||
 	    r->compression > COMPRESSION_AUTO ||
 	    (r->compression >= COMPRESSION_UNCOMPRESSED) != (leaf_conn(l)->s2 != NULL) || r->largest_sent > UINT32_MAX ||
 	    !str_starts(r->loop_subject, STR(LEAF_LOOP_PREFIX)) || !parser_is_word(r->loop_subject))
 		return (err_set(e, "it does not fit its connection"));
 	leaf_set_timing(l);
-	if (!(leaf_shown(l)->is_dialled ? greet_dialled(l, r) : greet_accepted(l, r)))
+	if (!(leaf_public(l)->is_dialled ? greet_dialled(l, r) : greet_accepted(l, r)))
 		return (leaf_is_closing(l) ? 0 : err_set(e, "its statement cannot be read"));
 	if (leaf_conn(l)->account->id != r->account)
 		return (err_set(e, "its connection belongs to another account"));
@@ -202,14 +202,14 @@ on_sub(struct leaf *l, const struct image_remote_sub *r, struct err *e)
 
 	if (link_unpack_sub(leaf_link(l), r, 0, &s, e) != 0)
 		return (-1);
-	is_denied = !leaf_shown(l)->is_dialled && leaf_denies_sub(l, s.subject);
+	is_denied = !leaf_public(l)->is_dialled && leaf_denies_sub(l, s.subject);
 	/*
 	 * An auth callout denies the subject, perhaps only since the login: skip it without an
 	 * error.
 	 */
 	if (is_denied && leaf_own(l)->user_digest != leaf_own(l)->granted_digest)
 		return (0);
-	if (is_denied || memchr(s.key.p, '\r', s.key.n) != NULL || str_eq(s.subject, str_of(leaf_shown(l)->home->loop_subject)))
+	if (is_denied || memchr(s.key.p, '\r', s.key.n) != NULL || str_eq(s.subject, str_of(leaf_public(l)->home->loop_subject)))
 		return (err_set(e, "no leaf connection could have made it"));
 	links_lock(l->all->links);
 	if (!link_filter_fences(leaf_peer(l)->filter, s.subject))

@@ -128,7 +128,7 @@ cluster_renamed(void *ctx)
 	struct leaves *all = ctx;
 	struct remote *r;
 
-	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
+	for (size_t at = 0; (r = id_table_next(&leaves_control(all)->remotes, &at)) != NULL;)
 		if (r->leaf != NULL && leaf_own(r->leaf)->phase >= LEAF_ADMISSION)
 			conn_close(leaf_conn(r->leaf), REASON_CLUSTER_NAME);
 }
@@ -171,7 +171,7 @@ leaves_of(const struct worker *w)
 static void
 reload_compression(struct leaf *l)
 {
-	if (!leaf_shown(l)->is_dialled)
+	if (!leaf_public(l)->is_dialled)
 		leaf_own(l)->compression = compression_reload(leaf_link(l), leaf_own_compression(l),
 		    leaf_own(l)->compression);
 }
@@ -198,7 +198,7 @@ static void
 announce_mappings(struct leaf *l)
 {
 	links_lock(l->all->links);
-	leaf_announce_mappings(l, leaf_shown(l)->home);
+	leaf_announce_mappings(l, leaf_public(l)->home);
 	links_unlock(l->all->links);
 }
 
@@ -217,8 +217,8 @@ leaves_stop(struct leaves *all)
 
 	if (all == NULL)
 		return;
-	leaves_books(all)->stopped = true;
-	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
+	leaves_control(all)->stopped = true;
+	for (size_t at = 0; (r = id_table_next(&leaves_control(all)->remotes, &at)) != NULL;)
 		dial_cancel(&r->dial);
 }
 
@@ -243,7 +243,7 @@ leaves_free(struct leaves *all)
 bool
 leaf_is_established(const struct conn *c)
 {
-	return (c->listener == LISTENER_LEAF && c->link != NULL && leaf_shown(leaf_of(c))->home != NULL);
+	return (c->listener == LISTENER_LEAF && c->link != NULL && leaf_public(leaf_of(c))->home != NULL);
 }
 
 struct leaf_report *

@@ -85,7 +85,7 @@ static void
 add_remote_denial(struct direction *d, struct str entry)
 {
 	struct leaf *l = d->leaf;
-	struct str here = str_of(leaf_conn(l)->account->name), there = str_of(leaf_shown(l)->remote_account);
+	struct str here = str_of(leaf_conn(l)->account->name), there = str_of(leaf_public(l)->remote_account);
 	struct hashed_accounts names = { .own = leaf_own(l)->remote != NULL ? here : there,
 		.leaf_remote = leaf_own(l)->remote != NULL ? there : here };
 	struct buf text = BUF_INIT(ACCESS_STRING_MAX);
@@ -176,7 +176,7 @@ has_own_mqtt_state(const struct leaf *l, struct str domain)
 }
 
 bool
-leaf_fence_is_current(const struct leaf *l)
+leaf_js_filter_is_current(const struct leaf *l)
 {
 	const struct link_filter *f = leaf_peer(l)->filter;
 
@@ -248,7 +248,7 @@ leaf_permit_accepted(struct leaf *l)
 	in.lists.responses_max = user->responses_max;
 	in.lists.responses_ttl_ns = user->responses_ttl_ns;
 	leaf_peer(l)->filter->permit = direction_end(&out);
-	leaf_shown_to_change(l)->receive = direction_end(&in);
+	leaf_public_to_change(l)->receive = direction_end(&in);
 	leaf_own(l)->user_digest = leaf_user_digest(leaf_conn(l)->user);
 	leaf_own(l)->granted_digest = leaf_granted_digest(leaf_conn(l), leaf_conn(l)->user);
 	return (!leaf_is_closing(l));
@@ -271,27 +271,27 @@ leaf_permit_dialled(struct leaf *l, const struct link_info *info)
 	if (!make_filter(l))
 		return (false);
 	leaf_peer(l)->filter->permit = dialled_direction(l, info->export, leaf_own(l)->remote->config->deny_exports);
-	leaf_shown_to_change(l)->receive = dialled_direction(l, info->import, leaf_own(l)->remote->config->deny_imports);
-	return (leaf_keep_statement(l, info->json));
+	leaf_public_to_change(l)->receive = dialled_direction(l, info->import, leaf_own(l)->remote->config->deny_imports);
+	return (leaf_save_handshake_json(l, info->json));
 }
 
 void
-leaf_permit_again(struct leaf *l, const struct link_info *info)
+leaf_update_permissions(struct leaf *l, const struct link_info *info)
 {
 	const struct leaf_remote *config = leaf_own(l)->remote->config;
-	struct permit *former = leaf_shown(l)->receive;
+	struct permit *former = leaf_public(l)->receive;
 	struct conn *c = leaf_conn(l);
 
 	if (link_filter_replace(c->worker->shared->qsbr, leaf_peer(l)->filter,
 		dialled_direction(l, info->export, config->deny_exports)) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
 	links_lock(l->all->links);
-	leaf_shown_to_change(l)->receive = dialled_direction(l, info->import, config->deny_imports);
+	leaf_public_to_change(l)->receive = dialled_direction(l, info->import, config->deny_imports);
 	c->kind->permit_moved(c, former);
 	leaf_announce_difference(l, former);
 	links_unlock(l->all->links);
 	permit_free(former);
-	(void)leaf_keep_statement(l, info->json);
+	(void)leaf_save_handshake_json(l, info->json);
 }
 
 /* ---- the user's permissions in INFO ---- */
@@ -400,8 +400,8 @@ leaf_may_receive(struct leaf *l, struct str on_wire)
 
 	if (leaf_is_spoke(l) && link_filter_fences(leaf_peer(l)->filter, subject))
 		return (false);
-	if (leaf_shown(l)->receive == NULL || str_starts(subject, STR("_R_.")) ||
+	if (leaf_public(l)->receive == NULL || str_starts(subject, STR("_R_.")) ||
 	    (leaf_trusts_hub(l) && subject.n != on_wire.n))
 		return (true);
-	return (grants_publish(c->grants, leaf_shown(l)->receive, w->permits, subject, w->now));
+	return (grants_publish(c->grants, leaf_public(l)->receive, w->permits, subject, w->now));
 }

@@ -155,7 +155,7 @@ attempt(struct remote *r, int64_t delay_ms)
 	const struct server_url *first_hop = &r->url;
 	struct server_url proxy;
 
-	if (leaves_books(r->all)->stopped)
+	if (leaves_control(r->all)->stopped)
 		return;
 	choose_url(r);
 	if (r->config->proxy_url.n != 0 && server_url_parse(r->config->proxy_url, &proxy, NULL) == 0)
@@ -292,7 +292,7 @@ leaves_take_credentials(struct leaves *all, const struct local_creds *m)
 	if (shm_read_all(m->fd, CREDS_BYTES_MAX, &data, &n, &e) != 0)
 		log_error("Error reading LeafNode Remote Credentials: %s", e.text);
 	(void)close(m->fd);
-	for (size_t at = 0; all != NULL && (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
+	for (size_t at = 0; all != NULL && (r = id_table_next(&leaves_control(all)->remotes, &at)) != NULL;)
 		if (r->creds_state == CREDS_AWAITED && subject_hash(r->config->credentials) == m->file)
 			resume_with(r, (struct str){ (const char *)data, n });
 	if (data != NULL)
@@ -305,7 +305,7 @@ remotes_account_loaded(struct leaves *all, struct str name)
 {
 	struct remote *r;
 
-	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;) {
+	for (size_t at = 0; (r = id_table_next(&leaves_control(all)->remotes, &at)) != NULL;) {
 		if (!r->awaits_account || !str_eq(r->config->account, name))
 			continue;
 		r->awaits_account = false;
@@ -339,7 +339,7 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 	r->failures = 0;
 	r->was_connected = true;
 	leaf_own(r->leaf)->remote = r;
-	leaf_shown_to_change(r->leaf)->is_dialled = true;
+	leaf_public_to_change(r->leaf)->is_dialled = true;
 	conn_log(c, LOG_LVL_INFO, "Leafnode connection created for account: %s (%s)",
 	    r->config->account.p, r->address);
 	leaf_transport_begin(r->leaf);
@@ -375,8 +375,8 @@ take_address(struct remote *r, struct str address, const struct tls *tls)
 int
 remote_unpack(struct leaf *l, const struct image_remote *from, struct err *e)
 {
-	struct remote *r = leaf_shown(l)->is_dialled
-	    ? id_table_get(&leaves_books(l->all)->remotes, (uint64_t)from->index + 1) : NULL;
+	struct remote *r = leaf_public(l)->is_dialled
+	    ? id_table_get(&leaves_control(l->all)->remotes, (uint64_t)from->index + 1) : NULL;
 
 	if (r == NULL || r->leaf != NULL || from->url_index >= count_lines(r->config->urls))
 		return (err_set(e, "there is no such remote, or it has a connection"));
@@ -425,7 +425,7 @@ add(struct leaves *all, uint64_t id, const struct leaf_remote *config)
 {
 	struct remote *r = malloc(sizeof(*r));
 
-	if (r == NULL || id_table_put(&leaves_books(all)->remotes, id, r) != 0) {
+	if (r == NULL || id_table_put(&leaves_control(all)->remotes, id, r) != 0) {
 		log_error("no memory for a leaf node remote");
 		free(r);
 		return;
@@ -448,7 +448,7 @@ keep_or_free(struct remote *r, const struct leaf_options *o)
 	struct leaf *l = r->leaf;
 
 	if (config == NULL || config->disabled ||
-	    id_table_put(&leaves_books(r->all)->remotes, (uint64_t)(config - o->remotes) + 1, r) != 0) {
+	    id_table_put(&leaves_control(r->all)->remotes, (uint64_t)(config - o->remotes) + 1, r) != 0) {
 		tell_jetstream(r, FRAME_ACCOUNT_LINKED);
 		remote_free(r);
 		return;
@@ -456,7 +456,7 @@ keep_or_free(struct remote *r, const struct leaf_options *o)
 	r->config = config;
 	forget_tls(&r->tls);
 	forget_tls(&r->proxy_tls);
-	if (l != NULL && leaf_shown(l)->home != NULL && !str_eq(old->compression, config->compression))
+	if (l != NULL && leaf_public(l)->home != NULL && !str_eq(old->compression, config->compression))
 		leaf_own(l)->compression = compression_reload(leaf_link(l), leaf_own_compression(l),
 		    leaf_own(l)->compression);
 }
@@ -465,16 +465,16 @@ void
 remotes_configure(struct leaves *all)
 {
 	const struct leaf_options *o = &leaves_settings(all)->o.leaf;
-	struct id_table former = leaves_books(all)->remotes;
+	struct id_table former = leaves_control(all)->remotes;
 	struct remote *r;
 
-	forget_tls(&leaves_books(all)->default_tls);
-	leaves_books(all)->remotes = (struct id_table){ .count = 0 };
+	forget_tls(&leaves_control(all)->default_tls);
+	leaves_control(all)->remotes = (struct id_table){ .count = 0 };
 	for (size_t at = 0; (r = id_table_next(&former, &at)) != NULL;)
 		keep_or_free(r, o);
 	id_table_free(&former);
 	for (uint32_t i = 0; i < o->nremotes; i++)
-		if (!o->remotes[i].disabled && id_table_get(&leaves_books(all)->remotes, i + 1) == NULL)
+		if (!o->remotes[i].disabled && id_table_get(&leaves_control(all)->remotes, i + 1) == NULL)
 			add(all, i + 1, &o->remotes[i]);
 }
 
@@ -483,8 +483,8 @@ remotes_free(struct leaves *all)
 {
 	struct remote *r;
 
-	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
+	for (size_t at = 0; (r = id_table_next(&leaves_control(all)->remotes, &at)) != NULL;)
 		remote_free(r);
-	id_table_free(&leaves_books(all)->remotes);
-	forget_tls(&leaves_books(all)->default_tls);
+	id_table_free(&leaves_control(all)->remotes);
+	forget_tls(&leaves_control(all)->default_tls);
 }

@@ -396,7 +396,7 @@ seal_open(struct seal_key k, struct str ticket, const struct seal_carrier *retur
 /* ---- tickets in the format of release 1.1.0 ---- */
 
 uint64_t
-seal_former_serial(struct str ticket)
+seal_legacy_serial(struct str ticket)
 {
 	struct rd in = rd_of(ticket.p, ticket.n);
 
@@ -405,7 +405,7 @@ seal_former_serial(struct str ticket)
 }
 
 bool
-seal_open_former(struct seal_key k, struct str ticket, struct str payload, uint32_t links_account,
+seal_open_legacy(struct seal_key k, struct str ticket, struct str payload, uint32_t links_account,
     struct buf *plain, struct seal_job *job)
 {
 	struct str sealed = tail(ticket, FORMER_HEAD_BYTES);

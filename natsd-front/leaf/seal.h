@@ -92,8 +92,8 @@ bool seal_open(struct seal_key, struct str ticket, const struct seal_carrier *, 
  * The format of release 1.1.0, whose tickets may return to the front that has replaced it:
  *	| depth | serial, 8 bytes | all of the job but its payload, sealed by ChaCha20-Poly1305 |
  */
-uint64_t seal_former_serial(struct str ticket);
-bool seal_open_former(struct seal_key, struct str ticket, struct str payload, uint32_t links_account,
+uint64_t seal_legacy_serial(struct str ticket);
+bool seal_open_legacy(struct seal_key, struct str ticket, struct str payload, uint32_t links_account,
     struct buf *plain, struct seal_job *);
 
 #endif

@@ -221,5 +221,5 @@ leaf_on_hub_info(struct leaf *l, const struct link_info *info)
 	else if (leaf_own(l)->phase == LEAF_ADMISSION && (info->connect_info || info->remote_account.n != 0))
 		on_admission(l, info);
 	else if (leaf_own(l)->phase == LEAF_ESTABLISHED && (info->import != NULL || info->export != NULL))
-		leaf_permit_again(l, info);
+		leaf_update_permissions(l, info);
 }

@@ -48,7 +48,7 @@ static void
 count_notes(const struct leaf *l, size_t before)
 {
 	if (noted(l) != before)
-		atomic_fetch_add_explicit(&leaf_shown(l)->home->noted, noted(l) - before, memory_order_relaxed);
+		atomic_fetch_add_explicit(&leaf_public(l)->home->noted, noted(l) - before, memory_order_relaxed);
 }
 
 void
@@ -124,7 +124,7 @@ hides_members(const struct leaf *l)
 
 	if (!leaf_is_spoke(l))
 		return (leaf_peer(l)->isolated);
-	return (leaf_peer(l)->isolated || sh->cluster != NULL || sh->gateways != NULL || leaf_shown(l)->home->spokes > 1);
+	return (leaf_peer(l)->isolated || sh->cluster != NULL || sh->gateways != NULL || leaf_public(l)->home->spokes > 1);
 }
 
 static bool
@@ -133,7 +133,7 @@ needs_ticket(const struct leaf *l, const struct delivery *d)
 	const struct mappings *mappings = leaf_conn(l)->limits->mappings;
 
 	return (d->exported != NULL || (d->msg->origin != NULL && d->msg->origin->way_back.n != 0) ||
-	    leaf_shown(l)->receive != NULL ||
+	    leaf_public(l)->receive != NULL ||
 	    (mappings != NULL && mappings_match(mappings, msg_to(d->msg))) || hides_members(l));
 }
 
@@ -181,7 +181,7 @@ shows_headers(const struct leaf *l, struct seal_job *job)
 static size_t
 young_max(const struct leaf *l, size_t most)
 {
-	size_t all = atomic_load_explicit(&leaf_shown(l)->home->noted, memory_order_relaxed);
+	size_t all = atomic_load_explicit(&leaf_public(l)->home->noted, memory_order_relaxed);
 
 	return (noted(l) - leaf_own(l)->tickets.notes.old_bytes + (all < most ? most - all : 0));
 }
@@ -207,7 +207,7 @@ static bool
 write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
 {
 	struct leaf_tickets *t = &leaf_own(l)->tickets;
-	struct link_room *room = links_room(leaf_worker(l));
+	struct link_worker_state *room = links_worker_state(leaf_worker(l));
 	struct seal_carrier sent = { .subject = msg_to(d->msg), .payload = payload_of(d->msg) };
 	struct seal_job job;
 
@@ -240,7 +240,7 @@ seal(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket
 bool
 ticket_issue(struct leaf *l, const struct delivery *d, struct str *ticket)
 {
-	struct buf *scratch = &links_room(leaf_worker(l))->ticket;
+	struct buf *scratch = &links_worker_state(leaf_worker(l))->ticket;
 	struct way_back way;
 
 	*ticket = STR_NONE;
@@ -270,7 +270,7 @@ needs_way_back(const struct leaf *l, const struct link_msg *m)
 void
 ticket_note_way_back(struct leaf *l, struct link_msg *m)
 {
-	struct buf *scratch = &links_room(leaf_worker(l))->way_back;
+	struct buf *scratch = &links_worker_state(leaf_worker(l))->way_back;
 	struct way_back way;
 
 	if (!needs_way_back(l, m))
@@ -354,8 +354,8 @@ unseal(const struct leaf *l, const struct link_msg *m, struct opening *o, struct
 	if (find_key(l, seal_serial(m->ticket, t->next), k) && seal_open(*k, m->ticket, &returned, &t->notes, o->plain, job))
 		return ((k->key == t->key || is_well_formed(l, job)) &&
 		    (job->requester == 0 || restore_requester(l, job, &o->headers)));
-	return (find_key(l, seal_former_serial(m->ticket), k) && k->key != t->key &&
-	    seal_open_former(*k, m->ticket, returned.payload, leaf_shown(l)->home->account->id, o->plain, job) &&
+	return (find_key(l, seal_legacy_serial(m->ticket), k) && k->key != t->key &&
+	    seal_open_legacy(*k, m->ticket, returned.payload, leaf_public(l)->home->account->id, o->plain, job) &&
 	    is_well_formed(l, job));
 }
 
@@ -401,7 +401,7 @@ search_on(struct leaf *l, struct str group, const struct seal_job *c, struct str
 		m.origin.way_back = c->way_back;
 		m.origin.shows_denied = c->shows_denied;
 		(void)link_deliver(leaf_link(l),
-		    c->account != 0 ? accounts_get(&w->shared->accounts, c->account) : leaf_shown(l)->home->account, &m);
+		    c->account != 0 ? accounts_get(&w->shared->accounts, c->account) : leaf_public(l)->home->account, &m);
 		blob_drop(w->mem.blobs, m.msg.blob);
 	}
 	buf_free(&trail);
@@ -416,7 +416,7 @@ ticket_redeem(struct leaf *l, struct link_msg *m)
 	struct seal_key k;
 	int place;
 	bool good = m->origin.nqueues == 1 && unseal(l, m, &o, &k, &c) &&
-	    (place = way_back_place(c.words, m->origin.queues[0])) >= 0 &&
+	    (place = way_back_group_index(c.words, m->origin.queues[0])) >= 0 &&
 	    use_serial(&leaf_own(l)->tickets, k.serial + (uint64_t)place);
 
 	if (good)

@@ -21,9 +21,9 @@
 static bool
 require_established(struct leaf *l)
 {
-	if (leaf_shown(l)->home == NULL)
+	if (leaf_public(l)->home == NULL)
 		link_refuse(leaf_link(l), REASON_PROTOCOL, "Authorization Violation");
-	return (leaf_shown(l)->home != NULL);
+	return (leaf_public(l)->home != NULL);
 }
 
 /*
@@ -64,16 +64,16 @@ can_be_passed_on(struct conn *c, struct str words)
 static struct leaf *
 other_announcer(const struct leaf *l, struct str subject)
 {
-	struct interest_key key = { .account = leaf_shown(l)->home->account, .subject = subject };
+	struct interest_key key = { .account = leaf_public(l)->home->account, .subject = subject };
 	struct interest_counts counts = interest_get(l->all->links, &key);
 	struct leaf *other;
 
 	if (counts.by[INTEREST_LEAF] + counts.by[INTEREST_HUB] == 0 || leaf_peer(l)->isolated)
 		return (NULL);
-	LIST_FOREACH(other, &leaf_roster(leaf_shown(l)->home)->leaves, in_account)
+	LIST_FOREACH(other, &leaf_roster(leaf_public(l)->home)->leaves, in_account)
 		if (other != l && !leaf_peer(other)->isolated && !leaf_has_left(other, leaf_worker(l)) &&
 		    (leaf_peer(l)->cluster[0] == '\0' || strcmp(leaf_peer(l)->cluster, leaf_peer(other)->cluster) != 0) &&
-		    sub_map_find(&leaf_shown_conn(other)->subs, subject) != NULL)
+		    sub_map_find(&leaf_public_conn(other)->subs, subject) != NULL)
 			return (other);
 	return (NULL);
 }
@@ -90,8 +90,8 @@ break_loop(struct leaf *l, struct str subject)
 
 	if (other == NULL)
 		return;
-	newer = leaf_shown_conn(other)->cid > leaf_conn(l)->cid ? other : l;
-	if (mono_diff_ns(leaf_worker(l)->now, leaf_shown_conn(newer)->started) > NEW_LINK_NS)
+	newer = leaf_public_conn(other)->cid > leaf_conn(l)->cid ? other : l;
+	if (mono_diff_ns(leaf_worker(l)->now, leaf_public_conn(newer)->started) > NEW_LINK_NS)
 		return;
 	if (newer == other) {
 		leaf_dismiss(other, leaf_worker(l), leaf_loop_detected);
@@ -119,7 +119,7 @@ may_subscribe(struct leaf *l, const struct link_sub *s)
 		break_loop(l, s->subject);
 	if (leaf_is_closing(l))
 		return (false);
-	if (str_eq(s->subject, str_of(leaf_shown(l)->home->loop_subject))) {
+	if (str_eq(s->subject, str_of(leaf_public(l)->home->loop_subject))) {
 		leaf_loop_detected(l);
 	} else if (leaf_denies_sub(l, s->subject)) {
 		violation(l, "Subscription", s->subject);
@@ -265,8 +265,8 @@ deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 static bool
 is_denied_content(const struct leaf *l, struct str content)
 {
-	return (content.n != 0 && leaf_shown(l)->receive != NULL &&
-	    !permit_cache_publish(leaf_worker(l)->permits, leaf_shown(l)->receive, content));
+	return (content.n != 0 && leaf_public(l)->receive != NULL &&
+	    !permit_cache_publish(leaf_worker(l)->permits, leaf_public(l)->receive, content));
 }
 
 /* A consumer's delivery carries its stream subject behind an '@' in the reply subject. */
@@ -326,7 +326,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		discard(c->worker, why, c->account, m.msg.subject);
 		return;
 	}
-	m.origin.shows_denied |= leaf_shown(l)->receive != NULL && shows_denied_subject(l, m.msg.reply);
+	m.origin.shows_denied |= leaf_public(l)->receive != NULL && shows_denied_subject(l, m.msg.reply);
 	if (c->limits->mappings != NULL && !map_subject(c, &m))
 		return;
 	ticket_note_way_back(l, &m);
@@ -352,8 +352,8 @@ link_to_same_hub(const struct leaf *l, const struct account *a)
 	if (home == NULL)
 		return (NULL);
 	LIST_FOREACH(other, &leaf_roster(home)->leaves, in_account)
-		if (leaf_shown(other)->is_dialled && leaf_own(other)->remote != NULL &&
-		    leaf_shown(other)->remote_account != NULL &&
+		if (leaf_public(other)->is_dialled && leaf_own(other)->remote != NULL &&
+		    leaf_public(other)->remote_account != NULL &&
 		    strcmp(leaf_peer(other)->cluster, leaf_peer(l)->cluster) == 0 &&
 		    (leaf_peer(l)->cluster[0] != '\0' || strcmp(leaf_peer(other)->name, leaf_peer(l)->name) == 0))
 			break;
@@ -379,8 +379,8 @@ requester_at_hub(const struct leaf *l, const struct msg *m)
 	 */
 	other = link_to_same_hub(l, a);
 	links_unlock(l->all->links);
-	return (other != NULL && strcmp(leaf_shown(other)->remote_account, a->name) != 0
-	    ? leaf_shown(other)->remote_account : NULL);
+	return (other != NULL && strcmp(leaf_public(other)->remote_account, a->name) != 0
+	    ? leaf_public(other)->remote_account : NULL);
 }
 
 static ssize_t
@@ -425,7 +425,7 @@ leaf_line_max(const struct leaf *l)
 static uint64_t
 peer_key(const struct leaf *l)
 {
-	return (keyed_hash(str_of(leaf_peer(l)->name)) + leaf_shown(l)->home->account->id);
+	return (keyed_hash(str_of(leaf_peer(l)->name)) + leaf_public(l)->home->account->id);
 }
 
 void
@@ -433,7 +433,7 @@ leaf_learn_limit(struct leaf *l)
 {
 	uint64_t key;
 
-	if (leaf_shown(l)->home == NULL || leaf_own(l)->peer_takes_large || leaf_own(l)->largest_sent < 2)
+	if (leaf_public(l)->home == NULL || leaf_own(l)->peer_takes_large || leaf_own(l)->largest_sent < 2)
 		return;
 	key = peer_key(l);
 	links_lock(l->all->links);

@@ -135,7 +135,7 @@ terms_of(struct remote *r, bool to_proxy, struct err *e)
 
 	if (options == NULL) {
 		options = leaves_settings(r->all)->o.leaf.default_tls;
-		context = &leaves_books(r->all)->default_tls;
+		context = &leaves_control(r->all)->default_tls;
 	}
 	if (*context == NULL)
 		*context = tls_context_new(options, e);

@@ -116,7 +116,7 @@ static void
 stop_asking(struct dial *d)
 {
 	if (d->token != 0)
-		id_table_remove(&links_books(d->links)->asking, d->token);
+		id_table_remove(&links_control(d->links)->asking, d->token);
 	d->token = 0;
 }
 
@@ -131,9 +131,9 @@ on_unanswered(struct dial *d, short what)
 static int
 ask_supervisor(struct dial *d, const uint8_t *address)
 {
-	struct local_dial ask = { .token = ++links_books(d->links)->last_id, .port = d->port };
+	struct local_dial ask = { .token = ++links_control(d->links)->last_id, .port = d->port };
 
-	if (id_table_put(&links_books(d->links)->asking, ask.token, d) != 0)
+	if (id_table_put(&links_control(d->links)->asking, ask.token, d) != 0)
 		return (ENOMEM);
 	d->token = ask.token;
 	memcpy(ask.address, address, sizeof(ask.address));
@@ -145,7 +145,7 @@ ask_supervisor(struct dial *d, const uint8_t *address)
 void
 dial_take_socket(struct links *all, const struct local_dial *m)
 {
-	struct dial *d = id_table_get(&links_books(all)->asking, m->token);
+	struct dial *d = id_table_get(&links_control(all)->asking, m->token);
 
 	if (d == NULL) {
 		close(m->fd);
@@ -167,7 +167,7 @@ connect_to(struct dial *d, const uint8_t *address)
 	(void)lookup_address_decode(&to, address, d->port);
 	d->socket = (struct local_adopt){ .fd = -1 };
 	local_adopt_address(&d->socket, &to.any);
-	if (links_books(d->links)->may_not_connect)
+	if (links_control(d->links)->may_not_connect)
 		return (ask_supervisor(d, address));
 	fd = lookup_address_connect(address, d->port, &error);
 	return (await_connection(d, fd, error));
@@ -271,7 +271,7 @@ on_due(struct dial *d, short what)
 	} else if (parse_address(d->host, address)) {
 		keep_addresses(d, (struct str){ (const char *)address, sizeof(address) });
 		try_next(d, ENOMEM);
-	} else if ((d->lookup = lookup_start(links_books(d->links)->hosts, &rq, &e)) == NULL) {
+	} else if ((d->lookup = lookup_start(links_control(d->links)->hosts, &rq, &e)) == NULL) {
 		finish(d, NULL, e.text);
 	}
 }

@@ -14,7 +14,7 @@
  * accounts from which theirs imports streams.
  */
 #define DIRECT_SOURCES (INTEREST_HUB + 1u)
-#define RECORDS_A_HOLD 256u /* most changes applied from the sub_log per hold of links_lock() */
+#define CHANGES_PER_LOCK 256u /* most changes applied from the sub_log per hold of links_lock() */
 
 struct entry {
 	struct entry *next; /* with the same hash */
@@ -236,7 +236,7 @@ static void
 send_post(struct links *all, struct worker *w)
 {
 	links_lock(all);
-	links_room(w)->has_post = false;
+	links_worker_state(w)->has_post = false;
 	if (w->index == ROUTE_WORKER)
 		tell_deferred(all);
 	links_unlock(all);
@@ -252,7 +252,7 @@ interest_collect(struct worker *w)
 
 	if (all == NULL)
 		return;
-	if (links_room(w)->has_post)
+	if (links_worker_state(w)->has_post)
 		send_post(all, w);
 	links_ring(w);
 }
@@ -376,7 +376,7 @@ read_record(struct worker *w, struct rd *in)
 }
 
 /*
- * Applies up to RECORDS_A_HOLD subscription changes of the current batch.  Consecutive records with
+ * Applies up to CHANGES_PER_LOCK subscription changes of the current batch.  Consecutive records with
  * the same key, source and sign are merged into one change.
  */
 static void
@@ -386,7 +386,7 @@ apply_records(struct links *all, struct worker *w)
 	    links_interest(all)->batch.len - links_interest(all)->batch_at);
 	struct interest_change run = read_record(w, &in);
 
-	for (unsigned changes = 1; rd_left(&in) > 0 && changes < RECORDS_A_HOLD;) {
+	for (unsigned changes = 1; rd_left(&in) > 0 && changes < CHANGES_PER_LOCK;) {
 		struct interest_change c = read_record(w, &in);
 
 		if (same_key(&c.key, &run.key) && c.source == run.source && c.delta * run.delta > 0) {
@@ -453,7 +453,7 @@ interest_update(struct worker *w)
 
 	if (w->shared->sub_log->waiting || all->applying)
 		apply_log(all, w);
-	if (links_room(w)->has_post)
+	if (links_worker_state(w)->has_post)
 		send_post(all, w);
 }
 

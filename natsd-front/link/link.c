@@ -113,7 +113,7 @@ op_ping(void *ctx)
 {
 	struct conn *c = ctx;
 
-	link_pause_hear(c->link, c->parser.remark);
+	link_pause_on_ping(c->link, c->parser.remark);
 	interest_update(c->worker);
 	conn_put(c, "PONG\r\n", 6);
 	return (next(c));

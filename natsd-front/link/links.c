@@ -82,10 +82,10 @@ make_rooms(struct links *all)
 	unsigned n = all->w->shared->nworkers;
 	const struct buf empty = BUF_INIT(INT32_MAX);
 
-	if ((all->rooms = aligned_alloc(_Alignof(struct link_room), n * sizeof(*all->rooms))) == NULL)
+	if ((all->rooms = aligned_alloc(_Alignof(struct link_worker_state), n * sizeof(*all->rooms))) == NULL)
 		return (-1);
 	for (unsigned i = 0; i < n; i++)
-		all->rooms[i] = (struct link_room){ .queues = empty, .offered = empty, .arrived_ticket = empty,
+		all->rooms[i] = (struct link_worker_state){ .queues = empty, .offered = empty, .arrived_ticket = empty,
 			.way_back = empty, .ticket = empty, .sealed_reply = empty, .sealed_headers = empty,
 			.sent_way_back = empty };
 	return (0);
@@ -129,11 +129,11 @@ links_new(struct worker *w, struct err *e)
 	all->w = w;
 	make_lock(all);
 	find_interfaces(&all->interfaces);
-	links_books(all)->log_event =
+	links_control(all)->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
-	if (make_rooms(all) != 0 || interest_set_init(all) != 0 || links_books(all)->log_event == NULL ||
-	    event_add(links_books(all)->log_event, NULL) != 0 ||
-	    (links_books(all)->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
+	if (make_rooms(all) != 0 || interest_set_init(all) != 0 || links_control(all)->log_event == NULL ||
+	    event_add(links_control(all)->log_event, NULL) != 0 ||
+	    (links_control(all)->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
 		links_free(all);
 		return (NULL);
 	}
@@ -145,11 +145,11 @@ links_free(struct links *all)
 {
 	if (all == NULL)
 		return;
-	lookup_link_free(links_books(all)->hosts);
-	if (links_books(all)->log_event != NULL)
-		event_free(links_books(all)->log_event);
+	lookup_link_free(links_control(all)->hosts);
+	if (links_control(all)->log_event != NULL)
+		event_free(links_control(all)->log_event);
 	interest_set_free(all);
-	id_table_free(&links_books(all)->asking);
+	id_table_free(&links_control(all)->asking);
 	buf_free(&all->interfaces);
 	free_rooms(all);
 	pthread_mutex_destroy(&all->lock);
@@ -173,7 +173,7 @@ links_unlock(struct links *all)
 void
 links_wake(const struct worker *by, unsigned worker)
 {
-	struct link_room *room = &by->shared->links->rooms[worker], *own = links_room(by);
+	struct link_worker_state *room = &by->shared->links->rooms[worker], *own = links_worker_state(by);
 
 	if (room->has_post)
 		return;
@@ -185,7 +185,7 @@ links_wake(const struct worker *by, unsigned worker)
 void
 links_ring(const struct worker *by)
 {
-	struct link_room *own = links_room(by);
+	struct link_worker_state *own = links_worker_state(by);
 
 	while (own->nwaking > 0) {
 		unsigned worker = own->waking[--own->nwaking];
@@ -198,7 +198,7 @@ links_ring(const struct worker *by)
 struct account *
 links_account(struct worker *w, struct str name)
 {
-	struct account **recent = &links_room(w)->recent[subject_hash(name) % LINKS_RECENT_ACCOUNTS];
+	struct account **recent = &links_worker_state(w)->recent[subject_hash(name) % LINKS_RECENT_ACCOUNTS];
 
 	if (*recent == NULL || !str_eq(str_of((*recent)->name), name))
 		*recent = accounts_find(&w->shared->accounts, name);

@@ -29,7 +29,7 @@ struct gateway_hooks {
 	bool (*deliver)(struct worker *, struct account *, const struct msg *);
 };
 
-struct link_room { /* one worker's flags and scratch buffers for links */
+struct link_worker_state { /* one worker's flags and scratch buffers for links */
 	/* Link work is queued for this worker.  Written under links_lock(). */
 	_Alignas(64) atomic_bool has_post;
 	atomic_bool routes_are_due;	   /* cluster_turn() has work */
@@ -55,7 +55,7 @@ struct link_room { /* one worker's flags and scratch buffers for links */
 	struct account *recent[LINKS_RECENT_ACCOUNTS];
 };
 
-struct links_books { /* the state that only ROUTE_WORKER may access */
+struct links_control { /* the state that only ROUTE_WORKER may access */
 	struct event *log_event;
 	struct lookup_link *hosts;
 	uint64_t last_id;      /* the last token given to a request in `asking` */
@@ -83,7 +83,7 @@ struct links_interest { /* the state of interest_set.c; guarded by links_lock() 
 
 struct links {
 	struct worker *w;	 /* the worker with index ROUTE_WORKER */
-	struct link_room *rooms; /* [nworkers] */
+	struct link_worker_state *rooms; /* [nworkers] */
 	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	atomic_bool applying;  /* links_interest.batch has changes that are not applied yet */
@@ -106,11 +106,11 @@ struct links {
 	struct interest_observer *_Atomic observers;
 	atomic_uint observed; /* INTEREST_BITs: the union of all observers' `sources` */
 	pthread_mutex_t lock;
-	struct links_books unchecked_books;
+	struct links_control unchecked_control;
 	struct links_interest unchecked_interest;
 };
 
-#define links_books(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_books)
+#define links_control(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_control)
 #define links_interest(all) OWNED(owner_has_lock(), (all)->unchecked_interest)
 
 /*
@@ -122,8 +122,8 @@ struct links {
 struct links *links_new(struct worker *, struct err *);
 void links_free(struct links *);
 
-static inline struct link_room *
-links_room(const struct worker *w)
+static inline struct link_worker_state *
+links_worker_state(const struct worker *w)
 {
 	return (&w->shared->links->rooms[w->index]);
 }

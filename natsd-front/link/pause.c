@@ -74,7 +74,7 @@ link_pause_closed(struct server_link *l)
 /* ---- the hand-over of the other server's front ---- */
 
 void
-link_pause_hear(struct server_link *l, char remark)
+link_pause_on_ping(struct server_link *l, char remark)
 {
 	struct mono now = l->conn->worker->now;
 	bool is_paused = mono_before(now, l->paused_until);

@@ -32,9 +32,9 @@ void link_pause_answered(struct server_link *);
 void link_pause_closed(struct server_link *);
 
 /*
- * link_pause_hear - call on each PING.  `remark` is the first letter of its argument: 'p' starts
+ * link_pause_on_ping - call on each PING.  `remark` is the first letter of its argument: 'p' starts
  * the other server's pause, 'r' ends it.
  */
-void link_pause_hear(struct server_link *, char remark);
+void link_pause_on_ping(struct server_link *, char remark);
 
 #endif

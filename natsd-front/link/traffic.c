@@ -300,7 +300,7 @@ decode_mark(struct str text, struct buf *room)
 static void
 read_mark(const struct server_link *l, struct str word, struct link_msg *m)
 {
-	struct link_room *room = links_room(l->conn->worker);
+	struct link_worker_state *room = links_worker_state(l->conn->worker);
 
 	if (str_eq(word, STR(DENIED_MARK)))
 		m->origin.shows_denied = true;
@@ -320,7 +320,7 @@ read_mark(const struct server_link *l, struct str word, struct link_msg *m)
 bool
 link_read_queues(struct server_link *l, struct str words, struct link_msg *m)
 {
-	struct buf *list = &links_room(l->conn->worker)->queues;
+	struct buf *list = &links_worker_state(l->conn->worker)->queues;
 	struct msg_origin *to = &m->origin;
 	struct conn *c = l->conn;
 	const char *first = words.p;
@@ -376,7 +376,7 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 	}
 	m->received_as = m->msg.subject;
 	m->groups = STR_NONE;
-	m->ticket = ticket.n != 0 ? decode_mark(ticket, &links_room(c->worker)->arrived_ticket) : STR_NONE;
+	m->ticket = ticket.n != 0 ? decode_mark(ticket, &links_worker_state(c->worker)->arrived_ticket) : STR_NONE;
 	m->returns = false;
 	count_received(c, p);
 	return (rest.n == 0 || link_read_queues(l, rest, m));
@@ -438,7 +438,7 @@ deliver_or_return(struct worker *w, struct account *a, struct link_msg *arrived)
 	struct msg_origin *from = &arrived->origin;
 	bool taken;
 
-	if ((from->offered = (bool *)buf_room(&links_room(w)->offered, from->nqueues * sizeof(bool))) != NULL)
+	if ((from->offered = (bool *)buf_room(&links_worker_state(w)->offered, from->nqueues * sizeof(bool))) != NULL)
 		memset(from->offered, 0, from->nqueues * sizeof(bool));
 	taken = deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN;
 	return ((from->offered != NULL && queue_search_unoffered(w, a, &arrived->msg)) || taken);
@@ -536,7 +536,7 @@ link_put_reply(struct buf *to, const struct msg *m)
 static struct str
 with_headers(struct worker *w, struct str way_back, struct str headers)
 {
-	struct buf *room = &links_room(w)->sent_way_back;
+	struct buf *room = &links_worker_state(w)->sent_way_back;
 	struct way_back way;
 
 	if (!way_back_read(way_back, &way) || way.ticket.n == 0)

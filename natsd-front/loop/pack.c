@@ -74,7 +74,7 @@ take_quiet_turn(struct worker *w)
 static bool
 links_are_settled(const struct worker *w)
 {
-	return (w->shared->links == NULL || (!w->shared->sub_log->waiting && !links_room(w)->has_post && !cluster_is_due(w)));
+	return (w->shared->links == NULL || (!w->shared->sub_log->waiting && !links_worker_state(w)->has_post && !cluster_is_due(w)));
 }
 
 static bool

@@ -74,7 +74,7 @@ begin_links(struct worker *w)
 	if ((links = links_new(w, &e)) == NULL || interest_announce(sh->interest, sh) != 0 ||
 	    census_listen(sh->census) != 0)
 		fatal("no memory for links to other servers");
-	links_books(links)->may_not_connect = true;
+	links_control(links)->may_not_connect = true;
 	sh->links = links;
 	interest_swap_imports(w, NULL, NULL, w->settings->imports);
 	for (uint32_t id = 1; w->claimed_imports != NULL && id <= sh->accounts.highest; id++)
@@ -301,7 +301,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		peer_fresh_rings(w, &m.rings);
 		return;
 	case LOCAL_LOOKUP_SOCKET:
-		lookup_link_connect(links_books(w->shared->links)->hosts, m.fd);
+		lookup_link_connect(links_control(w->shared->links)->hosts, m.fd);
 		return;
 	case LOCAL_CREDS:
 		leaves_take_credentials(leaves_of(w), &m.creds);

@@ -107,7 +107,7 @@ if_import_changed(const struct pass *p, struct str subject)
 static int
 if_newly_exported(const struct pass *p, struct str subject)
 {
-	return (if_imported(p, subject) && permissions_export(route_books(p->route)->exports, subject) &&
+	return (if_imported(p, subject) && permissions_export(route_control(p->route)->exports, subject) &&
 	    !permissions_export(p->old, subject));
 }
 

@@ -21,7 +21,7 @@ static void
 name_changed(struct cluster *cl)
 {
 	log_info("Cluster name updated to %s", cluster_name(cluster_options(cl)).p);
-	for (const struct cluster_observer *o = cluster_books(cl)->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_control(cl)->observers; o != NULL; o = o->next)
 		if (o->renamed != NULL)
 			o->renamed(o->ctx);
 }
@@ -32,7 +32,7 @@ cluster_rename(struct route *by, struct str name, bool generated)
 	struct route *r;
 
 	cluster_name_adopt(name, generated);
-	route_books(by)->renamed = true;
+	route_control(by)->renamed = true;
 	LIST_FOREACH(r, &cluster_roster(by->cluster)->routes, in_cluster)
 		if (r != by)
 			route_close(r, r->cluster->w, REASON_CLUSTER_NAME);
@@ -132,7 +132,7 @@ cluster_new(struct worker *w, struct err *e)
 	cl->permits = permits;
 	cl->links = w->shared->links;
 	cluster_roster_to_change(cl)->pool_size = o->cluster_pool_size;
-	cluster_books(cl)->next_worker = ROUTE_WORKER + 1;
+	cluster_control(cl)->next_worker = ROUTE_WORKER + 1;
 	cl->interest = (struct interest_observer){ .changed = announce_change, .collect = route_collect, .ctx = cl,
 		.sources = INTEREST_BIT(INTEREST_LOCAL) | INTEREST_BIT(INTEREST_LEAF) };
 	interest_observe(cl->links, &cl->interest);
@@ -174,7 +174,7 @@ cluster_free(struct cluster *cl)
 	free_routes(cl);
 	targets_free(cl);
 	permissions_free(&cl->permits->retire);
-	id_table_free(&cluster_books(cl)->by_hash);
+	id_table_free(&cluster_control(cl)->by_hash);
 	id_table_free(&cluster_roster_to_change(cl)->dedicated);
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
 		buf_free(&cl->unchecked_urls.lists[i]);
@@ -187,8 +187,8 @@ cluster_observe(struct cluster *cl, struct cluster_observer *o)
 {
 	if (cl == NULL)
 		return;
-	o->next = cluster_books(cl)->observers;
-	cluster_books(cl)->observers = o;
+	o->next = cluster_control(cl)->observers;
+	cluster_control(cl)->observers = o;
 }
 
 struct cluster *
@@ -217,7 +217,7 @@ cluster_lame_duck(struct cluster *cl)
 {
 	if (cl == NULL)
 		return;
-	cluster_books(cl)->lame = true;
+	cluster_control(cl)->lame = true;
 	for (const struct cluster_server *s = cluster_roster(cl)->members; s != NULL; s = s->next)
 		route_send_info(member_any_route((const struct member *)s), false);
 }

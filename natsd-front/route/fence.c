@@ -23,14 +23,14 @@ static bool
 needs_fence(const struct route *r, struct str subject)
 {
 	return ((route_conn(r)->flags & CONN_FLUSH_LAST) != 0 &&
-	    member_books(route_facts(r)->member)->is_spread && !str_starts(subject, STR("$NRG.")));
+	    member_control(route_facts(r)->member)->is_spread && !str_starts(subject, STR("$NRG.")));
 }
 
 static void
 want_fence(struct route *r)
 {
 	route_own(r)->fence.is_wanted = true;
-	links_room(r->cluster->w)->routes_are_due = true;
+	links_worker_state(r->cluster->w)->routes_are_due = true;
 }
 
 void
@@ -190,7 +190,7 @@ try_to_pass(struct route *r)
 	if (w->retire.step == RETIRE_INPUT) {
 		r->cluster->is_pausing = true;
 	} else if (c->state == CONN_CLOSING || (c->at != NULL && !has_backlog(c))) {
-		links_room(w)->routes_are_fenced = true;
+		links_worker_state(w)->routes_are_fenced = true;
 		return;
 	}
 	interest_update(w);

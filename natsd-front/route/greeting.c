@@ -49,8 +49,8 @@ send_connect(struct route *r)
 	json_kbool(j, "echo", true);
 	json_kbool(j, "verbose", false);
 	json_kbool(j, "pedantic", false);
-	json_kstr_oe(j, "user", str_of(route_books(r)->target->url.user));
-	json_kstr_oe(j, "pass", str_of(route_books(r)->target->url.password));
+	json_kstr_oe(j, "user", str_of(route_control(r)->target->url.user));
+	json_kstr_oe(j, "pass", str_of(route_control(r)->target->url.password));
 	json_kbool(j, "tls_required", o->cluster_tls != NULL);
 	json_kstr(j, "name", str_of(o->server_id));
 	write_traits(j, o);
@@ -96,13 +96,13 @@ write_handshake(struct json_out *j, const struct route *r)
 	char nonce[NONCE_LENGTH];
 
 	json_kstr(j, "nonce", cluster_random_text(r->cluster, nonce, sizeof(nonce)));
-	json_kstr(j, "compression", str_of(compression_name(route_books(r)->negotiated
+	json_kstr(j, "compression", str_of(compression_name(route_control(r)->negotiated
 	    ? route_own(r)->compression : own)));
 	json_ku64_oe(j, "route_pool_idx", (uint64_t)route_facts(r)->place.slot);
 	if (route_facts(r)->place.dedicated != NULL)
 		json_kstr(j, "route_account", str_of(route_facts(r)->place.dedicated->name));
-	if (route_books(r)->target != NULL)
-		json_ku64_oe(j, "gossip_mode", route_books(r)->target->gossip);
+	if (route_control(r)->target != NULL)
+		json_ku64_oe(j, "gossip_mode", route_control(r)->target->gossip);
 }
 
 void
@@ -113,10 +113,10 @@ route_send_info(struct route *r, bool handshake)
 
 	write_server(j, cluster_options(r->cluster));
 	urls_write_own(r->cluster, j);
-	json_kbool_oe(j, "ldm", cluster_books(r->cluster)->lame);
+	json_kbool_oe(j, "ldm", cluster_control(r->cluster)->lame);
 	if (handshake)
 		write_handshake(j, r);
-	for (const struct cluster_observer *o = cluster_books(r->cluster)->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_control(r->cluster)->observers; o != NULL; o = o->next)
 		if (o->write_info != NULL)
 			o->write_info(o->ctx, j);
 	route_send_line(r, &line);
@@ -130,7 +130,7 @@ route_send_info(struct route *r, bool handshake)
 static bool
 must_answer_soon(const struct route *r)
 {
-	const struct target *t = route_books(r)->target;
+	const struct target *t = route_control(r)->target;
 
 	return (t != NULL ? t->sightings.n > 1 : cluster_options(r->cluster)->cluster_user[0] != '\0');
 }
@@ -145,13 +145,13 @@ route_greet(struct conn *c)
 	struct route *r = (struct route *)c->link;
 	const struct options *o = cluster_options(r->cluster);
 
-	if (route_books(r)->target != NULL)
+	if (route_control(r)->target != NULL)
 		send_connect(r);
 	if (must_answer_soon(r))
 		link_deadline(route_link(r), o->cluster_auth_timeout);
-	route_books(r)->info_sent = route_books(r)->target == NULL ||
+	route_control(r)->info_sent = route_control(r)->target == NULL ||
 	    (o->cluster_pool_size < 0 && compression_mode(o->cluster_compression) <= COMPRESSION_OFF);
-	if (route_books(r)->info_sent)
+	if (route_control(r)->info_sent)
 		route_send_info(r, true);
 }
 
@@ -174,12 +174,12 @@ route_send_dedication(struct route *r, struct str account, struct str request)
 static void
 introduce_to(const struct cluster_server *to, const struct route *fresh, const struct link_info *info)
 {
-	enum gossip gossip = route_books(fresh)->target != NULL ? GOSSIP_DEFAULT : GOSSIP_DISABLED;
+	enum gossip gossip = route_control(fresh)->target != NULL ? GOSSIP_DEFAULT : GOSSIP_DISABLED;
 	char ip[CONN_IP_MAX];
 	struct link_line line;
 	struct json_out *j = link_line_begin(&line);
 
-	if (route_books(fresh)->target != NULL ? route_books(fresh)->target->configured
+	if (route_control(fresh)->target != NULL ? route_control(fresh)->target->configured
 				  : targets_reach(fresh->cluster, to->id, true))
 		gossip = GOSSIP_OVERRIDE;
 	json_kstr(j, "server_id", info->server_id);
@@ -205,7 +205,7 @@ introduce_to(const struct cluster_server *to, const struct route *fresh, const s
 void
 route_introduce(const struct route *fresh, const struct link_info *info)
 {
-	const struct target *t = route_books(fresh)->target;
+	const struct target *t = route_control(fresh)->target;
 
 	if (info->gossip_mode == GOSSIP_DISABLED ||
 	    (t != NULL && !t->configured && t->gossip != GOSSIP_OVERRIDE))
@@ -334,16 +334,16 @@ negotiate(struct route *r, struct str remote)
 {
 	const char *own = cluster_options(r->cluster)->cluster_compression;
 
-	if (route_books(r)->negotiated)
+	if (route_control(r)->negotiated)
 		return (true);
-	route_books(r)->negotiated = true;
+	route_control(r)->negotiated = true;
 	route_own(r)->compression = compression_agree(route_link(r), own, remote);
 	if (route_own(r)->compression < COMPRESSION_UNCOMPRESSED)
 		return (true);
-	if (route_books(r)->target != NULL)
+	if (route_control(r)->target != NULL)
 		route_send_info(r, true);
 	compression_apply(route_link(r), own, route_own(r)->compression);
-	if (route_books(r)->target == NULL)
+	if (route_control(r)->target == NULL)
 		route_send_info(r, true);
 	return (false);
 }
@@ -351,10 +351,10 @@ negotiate(struct route *r, struct str remote)
 static void
 take_exports(struct route *r, const struct link_info *info)
 {
-	struct permit *old = route_books(r)->exports;
+	struct permit *old = route_control(r)->exports;
 
-	permissions_print(&route_books(r)->permissions, info);
-	if (permissions_compile(info->export, false, &route_books(r)->exports) != 0)
+	permissions_print(&route_control(r)->permissions, info);
+	if (permissions_compile(info->export, false, &route_control(r)->exports) != 0)
 		route_close(r, r->cluster->w, REASON_PROTOCOL);
 	else if (old != NULL)
 		announce_exports(r, old);
@@ -370,7 +370,7 @@ take_first_info(struct route *r, const struct link_info *info)
 	str_terminate(route_facts_to_set(r)->id, sizeof(route_facts(r)->id), info->server_id);
 	str_terminate(route_link(r)->name, sizeof(route_link(r)->name), info->server_name);
 	targets_route_answered(r);
-	if (route_books(r)->target != NULL)
+	if (route_control(r)->target != NULL)
 		link_deadline(route_link(r), 0);
 	if (info->server_id.n == 0 || !str_eq(str_of(route_facts(r)->id), info->server_id) ||
 	    info->server_name.n + info->host.n + info->ip.n > (size_t)3 * LINK_NAME_MAX) {
@@ -379,7 +379,7 @@ take_first_info(struct route *r, const struct link_info *info)
 		conn_close(c, REASON_DUPLICATE_ROUTE);
 	} else if (info->cluster.n != 0 && !agree_on_name(r, info)) {
 		conn_close(c, REASON_CLUSTER_NAME);
-	} else if (route_books(r)->target == NULL && str_eq(info->server_name, own_name(o))) {
+	} else if (route_control(r)->target == NULL && str_eq(info->server_name, own_name(o))) {
 		conn_log(c, LOG_LVL_ERROR, "Remote server has a duplicate name: \"%s\"", route_link(r)->name);
 		conn_close(c, REASON_DUPLICATE_NAME);
 	} else if (negotiate(r, info->compression)) {
@@ -409,7 +409,7 @@ take_dedication(struct route *r, const struct link_info *info)
 static void
 take_gateway_news(const struct cluster *cl, const struct link_info *info)
 {
-	for (const struct cluster_observer *o = cluster_books(cl)->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_control(cl)->observers; o != NULL; o = o->next)
 		if (o->gateway_info != NULL) {
 			o->gateway_info(o->ctx, info);
 			return;
@@ -419,7 +419,7 @@ take_gateway_news(const struct cluster *cl, const struct link_info *info)
 }
 
 void
-route_take_news(struct route *r, const struct link_info *info)
+route_take_later_info(struct route *r, const struct link_info *info)
 {
 	if (info->gateway.n != 0) {
 		take_gateway_news(r->cluster, info);
@@ -444,7 +444,7 @@ route_on_info(struct server_link *l, const struct link_info *info)
 	else if (str_eq(info->cluster, STR("_")))
 		conn_close(l->conn, REASON_CLUSTER_NAME);
 	else if (r->worker == ROUTE_WORKER)
-		route_take_news(r, info);
+		route_take_later_info(r, info);
 	else
 		route_pass_info(r, info->json);
 }

@@ -103,7 +103,7 @@ member_has_post(const struct member *m, unsigned post)
 struct outlet
 cluster_outlet_to(const struct cluster *cl, const char *hash, const struct account *a)
 {
-	const struct member *m = cl != NULL ? id_table_get(&cluster_books(cl)->by_hash, key_of_hash(hash)) : NULL;
+	const struct member *m = cl != NULL ? id_table_get(&cluster_control(cl)->by_hash, key_of_hash(hash)) : NULL;
 	const struct route *r = m != NULL ? member_route_for(m, a) : NULL;
 
 	return (r != NULL ? route_outlet(r) : OUTLET_NONE);
@@ -146,7 +146,7 @@ member_lacks(const struct member *m, uint64_t turn, struct route_place *found)
 static void
 tell_observers(const struct member *m, bool joined)
 {
-	for (const struct cluster_observer *o = cluster_books(m->cluster)->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_control(m->cluster)->observers; o != NULL; o = o->next)
 		if (o->server_changed != NULL)
 			o->server_changed(o->ctx, &m->server, joined);
 }
@@ -161,18 +161,18 @@ member_new(struct cluster *cl, const struct link_info *info, int64_t pool_size)
 		return (NULL);
 	*m = (struct member){ .server.next = cluster_roster(cl)->members, .cluster = cl,
 		.unchecked_roster.pool_size = pool_size,
-		.unchecked_books = { .first_worker = cluster_books(cl)->next_worker,
+		.unchecked_control = { .first_worker = cluster_control(cl)->next_worker,
 		    .urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } } };
 	str_terminate(s->id, sizeof(s->id), info->server_id);
 	str_terminate(s->name, sizeof(s->name), info->server_name);
 	str_terminate(s->gateway_url, sizeof(s->gateway_url), info->gateway_url);
 	if (info->leafnode_urls.n != 0)
 		str_terminate(s->leaf_url, sizeof(s->leaf_url), info->leafnode_urls.list[0]);
-	if (id_table_put(&cluster_books(cl)->by_hash, key_of_server(s), s) != 0) {
+	if (id_table_put(&cluster_control(cl)->by_hash, key_of_server(s), s) != 0) {
 		free(m);
 		return (NULL);
 	}
-	cluster_books(cl)->next_worker = (cluster_books(cl)->next_worker + (unsigned)slots(cl,
+	cluster_control(cl)->next_worker = (cluster_control(cl)->next_worker + (unsigned)slots(cl,
 	    pool_size)) % cl->w->shared->nworkers;
 	links_lock(cl->links);
 	cluster_roster_to_change(cl)->members = s;
@@ -207,14 +207,14 @@ find_place(struct route *r, const struct member *m, const struct link_info *info
 	long long slot = info->route_pool_idx;
 	bool needed = true;
 
-	if (slot != 0 && (route_books(r)->target != NULL || pool_size == 0))
+	if (slot != 0 && (route_control(r)->target != NULL || pool_size == 0))
 		link_refuse(route_link(r), REASON_PROTOCOL,
 		    "Route pool index should not be set but is set to %lld", slot);
 	else if (slot < 0 || slot >= slots(r->cluster, pool_size) || pool_size > POOL_MAX)
 		link_refuse(route_link(r), REASON_PROTOCOL,
 		    "Invalid route pool index: %lld - pool size is %lld", slot, (long long)pool_size);
-	else if (route_books(r)->target != NULL)
-		needed = m == NULL || member_lacks(m, (uint64_t)route_books(r)->target->failures,
+	else if (route_control(r)->target != NULL)
+		needed = m == NULL || member_lacks(m, (uint64_t)route_control(r)->target->failures,
 		    &route_facts_to_set(r)->place);
 	else if (info->route_account.n != 0)
 		accept_dedicated(r, info->route_account, pool_size);
@@ -249,7 +249,7 @@ worker_for(const struct route *r)
 
 	if (workers < SPREAD_WORKERS_LEAST || pool_size == 0 || is_system_route(r) || route_conn(r)->subs.count != 0)
 		return (ROUTE_WORKER);
-	return ((member_books(f->member)->first_worker + (unsigned)place) % workers);
+	return ((member_control(f->member)->first_worker + (unsigned)place) % workers);
 }
 
 /*
@@ -265,7 +265,7 @@ start_announcing(struct route *r)
 	links_lock(r->cluster->links);
 	LIST_INSERT_HEAD(&member_roster_to_change(m)->routes, r, in_member);
 	if (worker != ROUTE_WORKER) {
-		member_books(m)->is_spread = true;
+		member_control(m)->is_spread = true;
 		route_move(r, worker);
 	}
 	announce_all(r);
@@ -275,10 +275,10 @@ start_announcing(struct route *r)
 static void
 start_traffic(struct route *r, const struct link_info *info, bool first)
 {
-	route_own(r)->pings_at_once = route_books(r)->target != NULL &&
+	route_own(r)->pings_at_once = route_control(r)->target != NULL &&
 	    member_roster(route_facts(r)->member)->pool_size != 0;
 	link_start_pings(route_link(r));
-	if (!route_books(r)->info_sent)
+	if (!route_control(r)->info_sent)
 		route_send_info(r, true);
 	if (route_facts(r)->place.dedicated != NULL)
 		route_forget_pooled(r);
@@ -322,7 +322,7 @@ member_register(struct route *r, const struct link_info *info)
 		conn_log(route_conn(r), LOG_LVL_WARN, "Route pool sizes differ, using %lld connections",
 		    (long long)slots(cl, pool_size));
 	interest_update(cl->w);
-	member_books(m)->grown = cl->w->now;
+	member_control(m)->grown = cl->w->now;
 	route_facts_to_set(r)->member = m;
 	/* The reply that a stream exists must not overtake its subscriptions on the other routes; see also fence.c. */
 	if (is_system_route(r))
@@ -362,8 +362,8 @@ member_inherit(struct route *r, const struct link_info *info, unsigned first_wor
 		return (err_set(e, "it has no place"));
 	if (first && (m = member_new(r->cluster, info, info->route_pool_size)) == NULL)
 		return (err_set(e, "no memory"));
-	member_books(m)->first_worker = first_worker;
-	member_books(m)->is_spread |= r->worker != ROUTE_WORKER;
+	member_control(m)->first_worker = first_worker;
+	member_control(m)->is_spread |= r->worker != ROUTE_WORKER;
 	route_facts_to_set(r)->member = m;
 	LIST_INSERT_HEAD(&member_roster_to_change(m)->routes, r, in_member);
 	if (is_system_route(r))
@@ -379,7 +379,7 @@ void
 member_free(struct member *m)
 {
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		buf_free(&member_books(m)->urls[i]);
+		buf_free(&member_control(m)->urls[i]);
 	free(m);
 }
 
@@ -401,7 +401,7 @@ member_leave(struct route *r)
 	if (!LIST_EMPTY(&member_roster(m)->routes))
 		return;
 	cl->nmembers--;
-	id_table_remove(&cluster_books(cl)->by_hash, key_of_server(&m->server));
+	id_table_remove(&cluster_control(cl)->by_hash, key_of_server(&m->server));
 	peer_event_of_server(cl->w, route_link(r)->name, "SHUTDOWN");
 	tell_observers(m, false);
 	urls_update(cl);

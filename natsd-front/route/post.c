@@ -394,7 +394,7 @@ take_info(struct route *r)
 	struct link_info info;
 
 	if (link_parse_info(buf_str(route_news(r)), &info, &arena, why) == 0)
-		route_take_news(r, &info);
+		route_take_later_info(r, &info);
 	else
 		/* This JSON has parsed before, so it is valid. */
 		close_for_memory(r, r->cluster->w);
@@ -408,7 +408,7 @@ attend(struct route *r)
 {
 	unsigned post = r->post;
 
-	if (take(r, POST_WORKS))
+	if (take(r, POST_FIRST_PONG))
 		targets_route_works(r);
 	if ((post & POST_INFO) != 0)
 		take_info(r);
@@ -425,7 +425,7 @@ attend(struct route *r)
 bool
 cluster_is_due(const struct worker *w)
 {
-	return (w->shared->cluster != NULL && links_room(w)->routes_are_due);
+	return (w->shared->cluster != NULL && links_worker_state(w)->routes_are_due);
 }
 
 void
@@ -434,10 +434,10 @@ cluster_turn(struct worker *w)
 	struct cluster *cl = w->shared->cluster;
 	struct route *r, *next;
 
-	if (cl == NULL || (!links_room(w)->routes_are_due && !links_room(w)->routes_are_fenced))
+	if (cl == NULL || (!links_worker_state(w)->routes_are_due && !links_worker_state(w)->routes_are_fenced))
 		return;
-	links_room(w)->routes_are_due = false;
-	links_room(w)->routes_are_fenced = false;
+	links_worker_state(w)->routes_are_due = false;
+	links_worker_state(w)->routes_are_fenced = false;
 	if (w == cl->w) {
 		for (r = LIST_FIRST(&cluster_roster(cl)->routes); r != NULL; r = next) {
 			next = LIST_NEXT(r, in_cluster);

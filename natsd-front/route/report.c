@@ -57,7 +57,7 @@ report_one(struct route_report *to, const struct route *r, bool subs)
 	to->solicited = targets_reach(r->cluster, route_facts(r)->id, false);
 	to->configured = targets_reach(r->cluster, route_facts(r)->id, true);
 	to->permissions = BUF_INIT(INT32_MAX);
-	return (buf_add_str(&to->permissions, buf_str(&route_books(r)->permissions)));
+	return (buf_add_str(&to->permissions, buf_str(&route_control(r)->permissions)));
 }
 
 static int
@@ -169,7 +169,7 @@ cluster_gaps(const struct cluster *cl, struct buf *gaps)
 
 	if (cl == NULL)
 		return (0);
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry) {
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry) {
 		const char *id = t->configured && !t->removed ? target_lost_server(t) : NULL;
 
 		if (id != NULL && add_gap(gaps, link_url_address(address, &t->url), id) != 0)

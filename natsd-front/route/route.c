@@ -123,7 +123,7 @@ on_pong(struct server_link *l)
 	if (route_facts(r)->member == NULL || route_own(r)->has_answered)
 		return;
 	route_own(r)->has_answered = true;
-	route_post(r, l->conn->worker, POST_WORKS);
+	route_post(r, l->conn->worker, POST_FIRST_PONG);
 }
 
 void
@@ -199,8 +199,8 @@ route_free(struct route *r)
 		explicit_bzero(own->connect.data, own->connect.len);
 	buf_free(&own->connect);
 	buf_free(&own->link.pings);
-	permit_free(r->unchecked_books.exports);
-	buf_free(&r->unchecked_books.permissions);
+	permit_free(r->unchecked_control.exports);
+	buf_free(&r->unchecked_control.permissions);
 	buf_free(&r->unchecked_news);
 	free(r);
 }
@@ -295,7 +295,7 @@ begin(struct route *r)
 	struct conn *c = route_conn(r);
 	const struct listener_settings *l = conn_listener(c);
 
-	if (route_books(r)->target != NULL)
+	if (route_control(r)->target != NULL)
 		conn_log(c, LOG_LVL_INFO, "Route connection created (%s)", route_facts(r)->dialled);
 	else
 		conn_log(c, LOG_LVL_INFO, "Route connection created");
@@ -303,7 +303,7 @@ begin(struct route *r)
 		route_greet(c);
 	else
 		opening_start_tls(c, l->tls, l->o.tls,
-		    route_books(r)->target != NULL ? target_tls_name(route_books(r)->target) : NULL);
+		    route_control(r)->target != NULL ? target_tls_name(route_control(r)->target) : NULL);
 }
 
 /* NULL: no memory. */
@@ -317,7 +317,7 @@ allocate(struct cluster *cl, struct target *t, unsigned worker)
 		return (NULL);
 	*r = (struct route){ .cluster = cl, .worker = worker, .holder = worker, .is_served = true,
 		.unchecked_own = { .link.source = INTEREST_ROUTE, .connect = empty },
-		.unchecked_books = { .target = t, .permissions = empty },
+		.unchecked_control = { .target = t, .permissions = empty },
 		.unchecked_mail = { .lines = empty, .forgotten = empty }, .unchecked_news = empty };
 	set_timing(r, cluster_options(cl));
 	return (r);

@@ -52,7 +52,7 @@ enum route_post_bit {
 	POST_CONFIRM = 1 << 10,
 
 	/* Requests to ROUTE_WORKER: */
-	POST_WORKS = 1 << 6, /* the first PONG has arrived: call targets_route_works() */
+	POST_FIRST_PONG = 1 << 6, /* the first PONG has arrived: call targets_route_works() */
 	POST_INFO = 1 << 7,  /* handle the INFO in route_news() */
 	/*
 	 * The route's input is paused.  Clear the bit once POST_INFO is handled and no route to the
@@ -60,7 +60,7 @@ enum route_post_bit {
 	 */
 	POST_WAITS = 1 << 8,
 	POST_ENDED = 1 << 9, /* the connection has ended: call route_remove() */
-	POST_FOR_CLUSTER = POST_WORKS | POST_INFO | POST_WAITS | POST_ENDED,
+	POST_FOR_CLUSTER = POST_FIRST_PONG | POST_INFO | POST_WAITS | POST_ENDED,
 };
 
 /*
@@ -113,7 +113,7 @@ struct route_facts MEMBERS(
 );
 
 /* The part of a route that only ROUTE_WORKER may access, whichever worker has the connection. */
-struct route_books MEMBERS(
+struct route_control MEMBERS(
 	KEPT(struct target *target, route.target) /* NULL: it was accepted */
 	DERIVED(bool negotiated, info_sent)
 	TRANSIENT(bool renamed) /* we took the cluster name of the other server */
@@ -136,7 +136,7 @@ struct route MEMBERS(
 	/* Must be first: pointers to it are cast to this struct. */
 	KEPT(struct route_own unchecked_own, link)
 	KEPT(struct route_facts unchecked_facts, route.info)
-	KEPT(struct route_books unchecked_books, route.target)
+	KEPT(struct route_control unchecked_control, route.target)
 	TRANSIENT(struct route_mail unchecked_mail)
 	TRANSIENT(struct buf unchecked_news) /* the JSON of an INFO, which POST_INFO passes to ROUTE_WORKER */
 	/* Entries in cluster_roster.routes and member_roster.routes. */
@@ -166,7 +166,7 @@ struct route MEMBERS(
 #define route_facts(r) \
 	OWNED_CONST(owner_is((r)->holder) || owner_is(ROUTE_WORKER) || (r)->unchecked_facts.member != NULL, (r)->unchecked_facts)
 #define route_facts_to_set(r) OWNED(owner_is(ROUTE_WORKER) && (r)->unchecked_facts.member == NULL, (r)->unchecked_facts)
-#define route_books(r) OWNED(owner_is(ROUTE_WORKER), (r)->unchecked_books)
+#define route_control(r) OWNED(owner_is(ROUTE_WORKER), (r)->unchecked_control)
 #define route_mail(r) OWNED(owner_has_lock(), (r)->unchecked_mail)
 #define route_news(r) OWNED(owner_is(route_has(r, POST_INFO) ? ROUTE_WORKER : (r)->holder), (r)->unchecked_news)
 #define route_to_unlist(r) OWNED_TO_CHANGE(ROUTE_WORKER, *(r))
@@ -176,7 +176,7 @@ struct member_roster {
 	int64_t pool_size; /* the other server's pool size; 0: one route carries all accounts */
 };
 
-struct member_books {
+struct member_control {
 	unsigned first_worker; /* the worker for pool slot 0; further routes go round robin */
 	bool is_spread;			  /* a route to this server has moved off ROUTE_WORKER */
 	struct mono grown;		  /* when its latest route was registered */
@@ -188,12 +188,12 @@ struct member {
 	struct cluster_server server; /* must be first; `next` links cluster_roster.members */
 	struct cluster *cluster;
 	struct member_roster unchecked_roster;
-	struct member_books unchecked_books;
+	struct member_control unchecked_control;
 };
 
 #define member_roster(m) OWNED_SHOWN(ROUTE_WORKER, (m)->unchecked_roster)
 #define member_roster_to_change(m) OWNED_TO_CHANGE(ROUTE_WORKER, (m)->unchecked_roster)
-#define member_books(m) OWNED(owner_is(ROUTE_WORKER), (m)->unchecked_books)
+#define member_control(m) OWNED(owner_is(ROUTE_WORKER), (m)->unchecked_control)
 
 struct cluster_permits {
 	struct qsbr_head retire; /* must be first: pointers to it are cast to this struct */
@@ -207,12 +207,12 @@ struct cluster_roster {
 	int64_t pool_size;	   /* as configured */
 };
 
-struct cluster_books {
+struct cluster_control {
 	LIST_HEAD(, target) targets;
 	/* The other servers (struct member), by the short hash of the id. */
 	struct id_table by_hash;
 	struct cluster_observer *observers;
-	unsigned next_worker; /* member_books.first_worker for the next server that joins */
+	unsigned next_worker; /* member_control.first_worker for the next server that joins */
 	uint64_t last_target; /* the last target.number given out */
 	/*
 	 * Numbers from cluster_confirm_withdrawal(): the one that waits for the next round of
@@ -235,7 +235,7 @@ struct cluster {
 	struct worker *w;
 	struct links *links;
 	struct cluster_roster unchecked_roster;
-	struct cluster_books unchecked_books;
+	struct cluster_control unchecked_control;
 	struct interest_observer interest;
 	_Atomic unsigned nmembers;
 	struct cluster_permits *_Atomic permits; /* any worker may read them without the lock (qsbr) */
@@ -250,7 +250,7 @@ struct cluster {
 
 #define cluster_roster(cl) OWNED_SHOWN(ROUTE_WORKER, (cl)->unchecked_roster)
 #define cluster_roster_to_change(cl) OWNED_TO_CHANGE(ROUTE_WORKER, (cl)->unchecked_roster)
-#define cluster_books(cl) OWNED(owner_is(ROUTE_WORKER), (cl)->unchecked_books)
+#define cluster_control(cl) OWNED(owner_is(ROUTE_WORKER), (cl)->unchecked_control)
 #define cluster_urls(cl) OWNED_CONST(owner_is(ROUTE_WORKER), (cl)->unchecked_urls)
 
 static inline const struct options *
@@ -382,7 +382,7 @@ void route_ping_since(struct route *, int64_t time);
 /*
  * Called while the route's input is being parsed.
  * route_forget_pooled - drops the dedicated account's subscriptions from the pooled routes.
- * route_pass_info - passes an INFO from another worker to route_take_news() on ROUTE_WORKER.
+ * route_pass_info - passes an INFO from another worker to route_take_later_info() on ROUTE_WORKER.
  * route_move - moves the route to worker `to`.  The caller holds links_lock().
  */
 void route_forget_pooled(struct route *dedicated);
@@ -416,8 +416,8 @@ void route_greet(struct conn *);
 void route_send_info(struct route *, bool handshake);
 void route_send_dedication(struct route *, struct str account, struct str request);
 void route_introduce(const struct route *fresh, const struct link_info *);
-/* route_take_news - handles an INFO that arrives after the handshake. */
-void route_take_news(struct route *, const struct link_info *);
+/* route_take_later_info - handles an INFO that arrives after the handshake. */
+void route_take_later_info(struct route *, const struct link_info *);
 
 /* On the route's worker: */
 void route_on_connect(struct server_link *, struct str json);

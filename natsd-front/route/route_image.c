@@ -88,7 +88,7 @@ write_info(struct json_out *j, const struct route *r)
 	json_ki64(j, "route_pool_idx", route_facts(r)->place.slot);
 	if (route_facts(r)->place.dedicated != NULL)
 		json_kstr(j, "route_account", str_of(route_facts(r)->place.dedicated->name));
-	cluster_write_permissions(j, buf_str(&route_books(r)->permissions));
+	cluster_write_permissions(j, buf_str(&route_control(r)->permissions));
 }
 
 static void
@@ -101,9 +101,9 @@ pack_greeting(const struct route *r, struct image_out *out)
 	if ((info = link_line_end(&line)).n == 0)
 		out->error = ENOMEM;
 	image_put_route(out, &(struct image_route){ .info = info, .connect = buf_str(&route_own(r)->connect),
-	    .target = route_books(r)->target != NULL ? route_books(r)->target->number : 0,
+	    .target = route_control(r)->target != NULL ? route_control(r)->target->number : 0,
 	    .compression = (uint8_t)route_own(r)->compression,
-	    .first_worker = member_books(route_facts(r)->member)->first_worker });
+	    .first_worker = member_control(route_facts(r)->member)->first_worker });
 	buf_free(&line.text);
 }
 
@@ -129,10 +129,10 @@ static int
 take_origin(struct route *r, const struct image_route *record, struct err *e)
 {
 	if ((route_conn(r)->flags & CONN_DIALLED) != 0) {
-		if ((route_books(r)->target = targets_inherited(r->cluster, record->target)) == NULL)
+		if ((route_control(r)->target = targets_inherited(r->cluster, record->target)) == NULL)
 			return (err_set(e, "this server does not dial its address"));
-		route_books(r)->target->routes++;
-		link_url_address(route_facts_to_set(r)->dialled, &route_books(r)->target->url);
+		route_control(r)->target->routes++;
+		link_url_address(route_facts_to_set(r)->dialled, &route_control(r)->target->url);
 		return (0);
 	}
 	if (record->connect.n == 0 || buf_add_str(&route_own(r)->connect, record->connect) != 0)
@@ -148,11 +148,11 @@ take_info(struct route *r, const struct link_info *info, unsigned first_worker, 
 	route_facts_to_set(r)->reads_unnamed = info->ln;
 	route_facts_to_set(r)->reads_origins = info->lnoc;
 	route_facts_to_set(r)->reads_origin_in_unsub = info->lnocu;
-	route_books(r)->negotiated = route_books(r)->info_sent = route_own(r)->has_answered = true;
-	permissions_print(&route_books(r)->permissions, info);
+	route_control(r)->negotiated = route_control(r)->info_sent = route_own(r)->has_answered = true;
+	permissions_print(&route_control(r)->permissions, info);
 	if (info->server_id.n == 0 || !str_eq(str_of(route_facts(r)->id), info->server_id) ||
 	    strcmp(route_facts(r)->id, route_options(r)->server_id) == 0 ||
-	    permissions_compile(info->export, false, &route_books(r)->exports) != 0)
+	    permissions_compile(info->export, false, &route_control(r)->exports) != 0)
 		return (err_set(e, "its INFO is invalid"));
 	return (member_inherit(r, info, first_worker, e));
 }

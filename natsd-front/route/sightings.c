@@ -15,7 +15,7 @@ find(const struct sightings *all, const void *address)
 }
 
 void
-sightings_follow(struct sightings *all, struct str addresses)
+sightings_set_addresses(struct sightings *all, struct str addresses)
 {
 	struct sightings next = { .at = calloc(addresses.n / LOOKUP_ADDRESS_BYTES, sizeof(*next.at)) };
 

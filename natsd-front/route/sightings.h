@@ -20,10 +20,10 @@ struct sightings { /* a zeroed struct is empty and ready for use */
 };
 
 /*
- * sightings_follow - replaces the addresses with those of a new lookup, keeping the server ids of
+ * sightings_set_addresses - replaces the addresses with those of a new lookup, keeping the server ids of
  * the ones that remain.  If memory runs out, the list becomes empty.
  */
-void sightings_follow(struct sightings *, struct str addresses);
+void sightings_set_addresses(struct sightings *, struct str addresses);
 
 /* sightings_note - records that server `id` has answered at the address.  True: none had before. */
 bool sightings_note(struct sightings *, const uint8_t *address, const char *id);

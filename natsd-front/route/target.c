@@ -62,7 +62,7 @@ has_begun_a_pool(const struct target *t)
 	const struct route *r;
 
 	LIST_FOREACH(r, &cluster_roster(t->cluster)->routes, in_cluster)
-		if (route_books(r)->target == t && route_facts(r)->member != NULL &&
+		if (route_control(r)->target == t && route_facts(r)->member != NULL &&
 		    need_of(t->cluster, route_facts(r)->id) != NEED_NONE)
 			return (true);
 	return (false);
@@ -101,7 +101,7 @@ on_resolved(struct dial *d)
 	struct target *t = (struct target *)d;
 	enum need least = NEED_FIRST_ROUTE;
 
-	sightings_follow(&t->sightings, buf_str(&d->untried));
+	sightings_set_addresses(&t->sightings, buf_str(&d->untried));
 	if (t->sightings.n == 0 || seeks_behind_balancer(t) ||
 	    (need_behind(t) != NEED_MORE_ROUTES && has_begun_a_pool(t)))
 		return;
@@ -188,8 +188,8 @@ on_due(struct dial *d)
 	const struct member *m = member_find(t->cluster, str_of(t->id));
 
 	t->dialling = is_needed(t);
-	if (!t->dialling || m == NULL || route_books(LIST_FIRST(&member_roster(m)->routes))->target == t ||
-	    mono_diff_ns(t->cluster->w->now, member_books(m)->grown) >= YIELD_MS * NS_PER_MS)
+	if (!t->dialling || m == NULL || route_control(LIST_FIRST(&member_roster(m)->routes))->target == t ||
+	    mono_diff_ns(t->cluster->w->now, member_control(m)->grown) >= YIELD_MS * NS_PER_MS)
 		return (t->dialling);
 	dial_after(t, 0);
 	return (false);
@@ -205,8 +205,8 @@ target_new(struct cluster *cl, const struct server_url *url)
 		return (NULL);
 	}
 	*t = (struct target){ .dial = { .done = on_dialled, .wanted = on_due, .resolved = on_resolved },
-		.cluster = cl, .url = *url, .number = ++cluster_books(cl)->last_target };
-	LIST_INSERT_HEAD(&cluster_books(cl)->targets, t, entry);
+		.cluster = cl, .url = *url, .number = ++cluster_control(cl)->last_target };
+	LIST_INSERT_HEAD(&cluster_control(cl)->targets, t, entry);
 	dial_in(t, 0);
 	return (t);
 }
@@ -217,7 +217,7 @@ is_worth_adding(const struct cluster *cl, struct str id, const struct server_url
 	const struct target *t;
 	unsigned n = 0;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry) {
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry) {
 		bool there = t->url.port == url->port && strcasecmp(t->url.host, url->host) == 0;
 
 		if (++n == TARGETS_MAX ||
@@ -238,7 +238,7 @@ borrow_zone(const struct cluster *cl, struct server_url *url)
 
 	if (strncasecmp(url->host, "fe80:", strlen("fe80:")) != 0)
 		return;
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if (t->configured && t->url.zone[0] != '\0')
 			memcpy(url->zone, t->url.zone, sizeof(url->zone));
 }
@@ -275,7 +275,7 @@ targets_wake(struct cluster *cl)
 {
 	struct target *t;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if (!t->dialling && t->opening == NULL && !t->removed && is_needed(t))
 			dial_after(t, 0);
 }
@@ -308,7 +308,7 @@ has_dialled_own_listener(const struct target *t, const struct route *r)
 void
 targets_route_answered(struct route *r)
 {
-	struct target *t = route_books(r)->target;
+	struct target *t = route_control(r)->target;
 
 	if (t == NULL)
 		return;
@@ -322,7 +322,7 @@ targets_route_answered(struct route *r)
 void
 targets_route_works(struct route *r)
 {
-	struct target *t = route_books(r)->target;
+	struct target *t = route_control(r)->target;
 
 	if (t == NULL || t->opening != r || route_facts(r)->member == NULL || t->removed)
 		return;
@@ -340,7 +340,7 @@ static void
 opening_failed(struct target *t, const struct route *r)
 {
 	enum reason why = r->ended_for;
-	bool collided = why == REASON_DUPLICATE_ROUTE || why == REASON_CLUSTER_NAME || route_books(r)->renamed ||
+	bool collided = why == REASON_DUPLICATE_ROUTE || why == REASON_CLUSTER_NAME || route_control(r)->renamed ||
 	    (why == REASON_TLS_HANDSHAKE && target_tls_name(t) != t->url.host) ||
 	    (route_link(r)->pinging && why != REASON_PARSE_ERROR);
 
@@ -356,7 +356,7 @@ opening_failed(struct target *t, const struct route *r)
 void
 targets_route_ended(struct route *r)
 {
-	struct target *t = route_books(r)->target;
+	struct target *t = route_control(r)->target;
 
 	if (t != NULL && --t->routes == 0 && t->removed)
 		target_free(t);
@@ -385,7 +385,7 @@ remove_target(struct target *t)
 	t->removed = true;
 	dial_cancel(&t->dial);
 	LIST_FOREACH(r, &cluster_roster(t->cluster)->routes, in_cluster)
-		if (route_books(r)->target == t)
+		if (route_control(r)->target == t)
 			route_close(r, t->cluster->w, REASON_ROUTE_REMOVED);
 	if (t->routes == 0)
 		target_free(t);
@@ -396,7 +396,7 @@ keep_or_add(struct cluster *cl, const struct server_url *url)
 {
 	struct target *t;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if (!t->removed && memcmp(&t->url, url, sizeof(*url)) == 0)
 			break;
 	if (t != NULL || (t = target_new(cl, url)) != NULL)
@@ -409,7 +409,7 @@ targets_configure(struct cluster *cl)
 	struct str urls = str_of(cluster_options(cl)->cluster_routes);
 	struct server_url url;
 
-	for (struct target *t = LIST_FIRST(&cluster_books(cl)->targets), *next; t != NULL; t = next) {
+	for (struct target *t = LIST_FIRST(&cluster_control(cl)->targets), *next; t != NULL; t = next) {
 		next = LIST_NEXT(t, entry);
 		if (t->configured && !is_listed(urls, &t->url))
 			remove_target(t);
@@ -424,7 +424,7 @@ targets_reach(const struct cluster *cl, const char *id, bool configured_only)
 {
 	const struct target *t;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if ((t->configured || !configured_only) && (strcmp(t->id, id) == 0 || sightings_include(&t->sightings, id)))
 			return (true);
 	return (false);
@@ -458,7 +458,7 @@ target_tls_name(const struct target *t)
 
 	if (!is_address(name) || t->failures % 2 != 0)
 		return (name);
-	LIST_FOREACH(other, &cluster_books(t->cluster)->targets, entry)
+	LIST_FOREACH(other, &cluster_control(t->cluster)->targets, entry)
 		if (other->configured && !is_address(other->url.host))
 			name = other->url.host;
 	return (name);
@@ -467,7 +467,7 @@ target_tls_name(const struct target *t)
 void
 targets_free(struct cluster *cl)
 {
-	for (struct target *t = LIST_FIRST(&cluster_books(cl)->targets), *next; t != NULL; t = next) {
+	for (struct target *t = LIST_FIRST(&cluster_control(cl)->targets), *next; t != NULL; t = next) {
 		next = LIST_NEXT(t, entry);
 		target_free(t);
 	}
@@ -481,7 +481,7 @@ targets_pack(const struct cluster *cl, struct image_out *out)
 	char address[LINK_ADDRESS_MAX];
 	const struct target *t;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if (!t->removed)
 			image_put_target(out, &(struct image_target){ .number = t->number, .address = str_of(link_url_address(address, &t->url)),
 			    .user = str_of(t->url.user), .server_id = str_of(t->id), .is_configured = t->configured,
@@ -494,7 +494,7 @@ find_configured(const struct cluster *cl, const struct image_target *r)
 	char address[LINK_ADDRESS_MAX];
 	struct target *t;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if (t->configured && t->former_number == 0 && str_eq(r->user, str_of(t->url.user)) &&
 		    str_eq(r->address, str_of(link_url_address(address, &t->url))))
 			break;
@@ -508,7 +508,7 @@ discover_again(struct cluster *cl, const struct image_target *r)
 	struct target *t;
 	unsigned n = 0;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		n += !t->configured;
 	if (n >= TARGETS_MAX || link_unpack_address(r->address, &url) != 0 || (t = target_new(cl, &url)) == NULL)
 		return (NULL);
@@ -541,7 +541,7 @@ targets_inherited(const struct cluster *cl, uint64_t number)
 {
 	struct target *t;
 
-	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+	LIST_FOREACH(t, &cluster_control(cl)->targets, entry)
 		if (number != 0 && t->former_number == number)
 			break;
 	return (t);

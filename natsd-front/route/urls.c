@@ -61,7 +61,7 @@ urls_collect(struct cluster *cl)
 			add_own(cl, id, &all);
 		urls->own_bytes[id] = all.len;
 		for (const struct cluster_server *s = cluster_roster(cl)->members; advertise && s != NULL; s = s->next)
-			add_all(&all, &member_books((const struct member *)s)->urls[id]);
+			add_all(&all, &member_control((const struct member *)s)->urls[id]);
 		changed |= !str_eq(buf_str(&all), buf_str(&urls->lists[id]));
 		buf_free(&urls->lists[id]);
 		urls->lists[id] = all;
@@ -73,7 +73,7 @@ urls_collect(struct cluster *cl)
 void
 urls_update(struct cluster *cl)
 {
-	if (!urls_collect(cl) || cl->w->stopping || cluster_books(cl)->lame || cl->links->is_inheriting)
+	if (!urls_collect(cl) || cl->w->stopping || cluster_control(cl)->lame || cl->links->is_inheriting)
 		return;
 	worker_say_main(cl->w, LOCAL_URLS, NULL, 0);
 	link_flush(&cl->w->main); /* a route may end after the turn's own flush of this ring */
@@ -85,9 +85,9 @@ urls_take(struct member *m, const struct link_info *info)
 	const struct json_strs *told[] = { &info->connect_urls, &info->ws_connect_urls };
 
 	for (unsigned k = 0; k < ROUTE_URL_KINDS; k++) {
-		member_books(m)->urls[k].len = 0;
+		member_control(m)->urls[k].len = 0;
 		for (unsigned i = 0; !info->ldm && i < told[k]->n; i++)
-			(void)buf_addf(&member_books(m)->urls[k], STR_FMT "\n", STR_ARG(told[k]->list[i]));
+			(void)buf_addf(&member_control(m)->urls[k], STR_FMT "\n", STR_ARG(told[k]->list[i]));
 	}
 	urls_update(m->cluster);
 }
@@ -115,7 +115,7 @@ void
 urls_write_member(const struct member *m, struct json_out *j)
 {
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		write_part(j, keys[i], &member_books(m)->urls[i], 0, member_books(m)->urls[i].len);
+		write_part(j, keys[i], &member_control(m)->urls[i], 0, member_control(m)->urls[i].len);
 }
 
 void

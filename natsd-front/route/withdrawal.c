@@ -17,7 +17,7 @@ cluster_confirm_withdrawal(struct cluster *cl, uint64_t number)
 {
 	if (cl == NULL)
 		return;
-	cluster_books(cl)->withdrawal_asked = number;
+	cluster_control(cl)->withdrawal_asked = number;
 	route_wake(cl->w, ROUTE_WORKER);
 }
 
@@ -37,8 +37,8 @@ begin_round(struct cluster *cl)
 {
 	struct route *r;
 
-	cluster_books(cl)->withdrawal_pinged = cluster_books(cl)->withdrawal_asked;
-	cluster_books(cl)->withdrawal_asked = 0;
+	cluster_control(cl)->withdrawal_pinged = cluster_control(cl)->withdrawal_asked;
+	cluster_control(cl)->withdrawal_asked = 0;
 	interest_update(cl->w);
 	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
 		if (route_facts(r)->member != NULL)
@@ -50,9 +50,9 @@ static void
 end_round(struct cluster *cl)
 {
 	struct frame_heard confirmed = { .account = ACCOUNT_SYSTEM, .id = FRAME_HEARD_WITHDRAWN,
-		.change = cluster_books(cl)->withdrawal_pinged };
+		.change = cluster_control(cl)->withdrawal_pinged };
 
-	cluster_books(cl)->withdrawal_pinged = 0;
+	cluster_control(cl)->withdrawal_pinged = 0;
 	/*
 	 * Draining the rings gives the confirmation a later ordering stamp, so natsd-js first takes
 	 * the messages that other workers have sent it.
@@ -64,9 +64,9 @@ end_round(struct cluster *cl)
 void
 withdrawal_turn(struct cluster *cl)
 {
-	if (cluster_books(cl)->withdrawal_pinged != 0 && !awaits_pong(cl))
+	if (cluster_control(cl)->withdrawal_pinged != 0 && !awaits_pong(cl))
 		end_round(cl);
-	if (cluster_books(cl)->withdrawal_pinged == 0 && cluster_books(cl)->withdrawal_asked != 0)
+	if (cluster_control(cl)->withdrawal_pinged == 0 && cluster_control(cl)->withdrawal_asked != 0)
 		begin_round(cl);
 }
 

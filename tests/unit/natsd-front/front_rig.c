@@ -46,7 +46,7 @@ make_links(struct rig *r)
 
 	r->shared->sub_log = sub_log_new(&e);
 	ck_assert_msg(r->shared->sub_log != NULL && assembly_links_new(r->workers[ROUTE_WORKER], &e) == 0, "%s", e.text);
-	links_books(r->shared->links)->may_not_connect = true;
+	links_control(r->shared->links)->may_not_connect = true;
 }
 
 static void

@@ -32,7 +32,7 @@ static struct route fresh = { .holder = ROUTE_WORKER }, moving = { .holder = OWN
 static struct route moved = { .holder = HOLDER, .unchecked_facts.member = &member };
 static struct route informed = { .holder = HOLDER, .post = POST_INFO };
 static struct leaf greeted = { .worker = HOLDER };
-static struct leaf joined = { .worker = HOLDER, .unchecked_shown.home = &home,
+static struct leaf joined = { .worker = HOLDER, .unchecked_public.home = &home,
 	.unchecked_own.link.conn = &conn };
 static struct leaf dismissed = { .worker = HOLDER, .unchecked_post.verdict = leaf_loop_detected,
 	.unchecked_own.link.conn = &conn };
@@ -44,7 +44,7 @@ ACCESS(read_early_facts, route_facts(&fresh))
 ACCESS(read_facts, route_facts(&moved))
 ACCESS(set_early_facts, route_facts_to_set(&fresh))
 ACCESS(set_facts, route_facts_to_set(&moved))
-ACCESS(books, route_books(&moved))
+ACCESS(books, route_control(&moved))
 ACCESS(mail, route_mail(&moved))
 ACCESS(unposted_news, route_news(&moved))
 ACCESS(posted_news, route_news(&informed))
@@ -52,11 +52,11 @@ ACCESS(read_roster, cluster_roster(&cluster))
 ACCESS(change_roster, cluster_roster_to_change(&cluster))
 ACCESS(any_gateway, gateway_of(&gateway.link))
 ACCESS(own_of_leaf, leaf_own(&joined))
-ACCESS(read_shown, leaf_shown(&joined))
-ACCESS(change_shown, leaf_shown_to_change(&joined))
-ACCESS(change_shown_early, leaf_shown_to_change(&greeted))
-ACCESS(conn_of_joined, leaf_shown_conn(&joined))
-ACCESS(conn_of_dismissed, leaf_shown_conn(&dismissed))
+ACCESS(read_shown, leaf_public(&joined))
+ACCESS(change_shown, leaf_public_to_change(&joined))
+ACCESS(change_shown_early, leaf_public_to_change(&greeted))
+ACCESS(conn_of_joined, leaf_public_conn(&joined))
+ACCESS(conn_of_dismissed, leaf_public_conn(&dismissed))
 ACCESS(urls, cluster_urls(&cluster))
 ACCESS(options_of_gateways, gateways_options(&gateways))
 ACCESS(settings_of_leaves, &leaves_settings(&leaves))
