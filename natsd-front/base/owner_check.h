@@ -61,10 +61,10 @@ void owner_check(bool is_allowed, const char *part, const char *file, int line);
 
 /*
  * For a member that only its owning worker changes, and only under the links' lock.
- * OWNED_SHOWN - read access: for the owner, or for any thread that holds the lock.
+ * OWNED_TO_READ - read access: for the owner, or for any thread that holds the lock.
  * OWNED_TO_CHANGE - write access: for the owner while it holds the lock.
  */
-#define OWNED_SHOWN(worker, part) OWNED_CONST(owner_is(worker) || owner_has_lock(), part)
+#define OWNED_TO_READ(worker, part) OWNED_CONST(owner_is(worker) || owner_has_lock(), part)
 #define OWNED_TO_CHANGE(worker, part) OWNED(owner_is(worker) && owner_has_lock(), part)
 
 #endif

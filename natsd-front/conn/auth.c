@@ -229,7 +229,7 @@ auth_late(struct conn *c)
 		return;
 	}
 	if (c->jwt != NULL) {
-		auth_jwt_late(c);
+		auth_jwt_on_deadline(c);
 		return;
 	}
 	conn_log_seldom(c, LOG_LVL_DEBUG, "Authentication Timeout");

@@ -44,7 +44,7 @@ state_of(const struct conn *c)
 /* The account of a leaf connection is not compared here: it is bound after the login, and the leaf
  * code checks it. */
 bool
-auth_still_holds(const struct conn *c)
+auth_survives_handover(const struct conn *c)
 {
 	const struct settings *s = c->worker->settings;
 	struct auth_decision d;
@@ -145,7 +145,7 @@ auth_unpack(struct conn *c, const struct image_login *r, struct err *e)
 		c->flags |= CONN_CONNECTED;
 	if (c->state == CONN_OPEN)
 		auth_settle(c);
-	return (c->state == CONN_CLOSING || !auth_is_admitted(c) || audit_add(c) == 0 ? 0 : err_set(e, "no memory"));
+	return (c->state == CONN_CLOSING || !auth_is_admitted(c) || login_audit_add(c) == 0 ? 0 : err_set(e, "no memory"));
 }
 
 void

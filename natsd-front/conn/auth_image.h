@@ -20,9 +20,9 @@ int auth_unpack(struct conn *, const struct image_login *, struct err *);
 /* auth_is_admitted - the client neither has to send CONNECT nor waits for the answer to one. */
 bool auth_is_admitted(const struct conn *);
 
-/* auth_still_holds - true if the next front would accept this connection's login after a hand-over,
+/* auth_survives_handover - true if the next front would accept this connection's login after a hand-over,
  * or if the login is not decided yet. */
-bool auth_still_holds(const struct conn *);
+bool auth_survives_handover(const struct conn *);
 
 /* auth_inherited_begin - restarts a login that was under way at the hand-over. */
 void auth_inherited_begin(struct conn *);

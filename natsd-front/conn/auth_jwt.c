@@ -117,7 +117,7 @@ set_expiry(struct conn *c)
 }
 
 void
-auth_jwt_late(struct conn *c)
+auth_jwt_on_deadline(struct conn *c)
 {
 	const struct auth_jwt *a = c->jwt;
 

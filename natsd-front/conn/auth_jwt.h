@@ -65,9 +65,9 @@ void auth_jwt_review(struct conn *);
 void auth_jwt_reload(struct conn *, const struct settings *old, bool changed);
 enum auth_fate auth_jwt_forecast(const struct conn *, const struct settings *next, bool changed);
 
-/* auth_jwt_late - called at conn->due_at; closes the connection if a JWT has expired or an auth
+/* auth_jwt_on_deadline - called at conn->due_at; closes the connection if a JWT has expired or an auth
  * callout has timed out. */
-void auth_jwt_late(struct conn *);
+void auth_jwt_on_deadline(struct conn *);
 
 /*
  * For a connection that was taken over from the previous front (auth_image.h).

@@ -66,7 +66,7 @@ static void
 on_back(struct helper_job *job, struct worker *w)
 {
 	struct cert_audit *a = (struct cert_audit *)job;
-	const struct conn *c = audit_conn(w);
+	const struct conn *c = login_audit_conn(w);
 
 	if (c != NULL && check_revocation(a, w))
 		return;

@@ -108,7 +108,7 @@ conn_keeping(const struct conn *c)
 		return (UNKEPT_KEY_UPDATE);
 	if ((why = judge_tls(c)) != KEEP_IT)
 		return (why);
-	if ((c->flags & (CONN_SERVER | CONN_DIALLED)) == 0 && !auth_still_holds(c))
+	if ((c->flags & (CONN_SERVER | CONN_DIALLED)) == 0 && !auth_survives_handover(c))
 		return (UNKEPT_LOGIN);
 	return (c->kind->keeping != NULL ? c->kind->keeping(c) : KEEP_IT);
 }
@@ -276,7 +276,7 @@ conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 		return (0);
 	if (conn_awaits_upgrade(c))
 		return (err_set(e, "the connection before it lacks its WebSocket"));
-	return (audit_add_certificate(c) == 0 ? 0 : err_set(e, "no memory"));
+	return (login_audit_add_certificate(c) == 0 ? 0 : err_set(e, "no memory"));
 }
 
 static enum parser_next

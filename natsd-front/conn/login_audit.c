@@ -31,7 +31,7 @@ struct audit {
 static void next_proof(struct worker *);
 
 void
-audit_free(struct audit *a)
+login_audit_free(struct audit *a)
 {
 	if (a == NULL)
 		return;
@@ -67,7 +67,7 @@ add_proof(struct conn *c, enum proof_kind kind)
 }
 
 int
-audit_add(struct conn *c)
+login_audit_add(struct conn *c)
 {
 	struct auth_decision d;
 
@@ -77,7 +77,7 @@ audit_add(struct conn *c)
 }
 
 int
-audit_add_certificate(struct conn *c)
+login_audit_add_certificate(struct conn *c)
 {
 	return (cert_audit_is_needed(c) ? add_proof(c, PROOF_CERTIFICATE) : 0);
 }
@@ -85,7 +85,7 @@ audit_add_certificate(struct conn *c)
 /* ---- results ---- */
 
 struct conn *
-audit_conn(const struct worker *w)
+login_audit_conn(const struct worker *w)
 {
 	return (slots_find(w->audit->present.is_server ? &w->server_conns : &w->conns, w->audit->present.conn));
 }
@@ -109,7 +109,7 @@ on_result(struct worker *w, struct handle conn, bool passed)
 {
 	(void)conn;
 	if (!passed)
-		fail(audit_conn(w), w->audit->present.kind);
+		fail(login_audit_conn(w), w->audit->present.kind);
 	else if (w->audit->password != 0)
 		(void)id_table_put(&w->audit->passed, w->audit->password, w->audit);
 	next_proof(w);
@@ -208,7 +208,7 @@ next_proof(struct worker *w)
 	while (a->n > 0) {
 		uint32_t i = randombytes_uniform(a->n);
 		struct proof p = a->present = a->waiting[i];
-		struct conn *c = audit_conn(w);
+		struct conn *c = login_audit_conn(w);
 		enum asked asked = ask(a, c, p.kind);
 
 		a->waiting[i] = a->waiting[--a->n];
@@ -217,14 +217,14 @@ next_proof(struct worker *w)
 		if (asked == IMPOSSIBLE)
 			fail(c, p.kind);
 	}
-	audit_free(a);
+	login_audit_free(a);
 	w->audit = NULL;
 	if (--w->shared->auditors == 0)
 		log_info("Finished verifying the logins of inherited connections");
 }
 
 void
-audit_begin(struct worker *w)
+login_audit_begin(struct worker *w)
 {
 	if (w->audit != NULL)
 		next_proof(w);

@@ -12,15 +12,15 @@ struct audit;
 struct conn;
 struct worker;
 
-/* audit_add - notes the proofs that this login has been spared, if any.  audit_add_certificate - the same for its TLS,
+/* login_audit_add - notes the proofs that this login has been spared, if any.  login_audit_add_certificate - the same for its TLS,
  * whatever the state of its login.  0; -1: no memory. */
-int audit_add(struct conn *);
-int audit_add_certificate(struct conn *);
+int login_audit_add(struct conn *);
+int login_audit_add_certificate(struct conn *);
 
-/* audit_conn - the connection whose proof is at a helper; NULL: it has ended. */
-struct conn *audit_conn(const struct worker *);
+/* login_audit_conn - the connection whose proof is at a helper; NULL: it has ended. */
+struct conn *login_audit_conn(const struct worker *);
 
-void audit_begin(struct worker *);
-void audit_free(struct audit *); /* NULL is fine */
+void login_audit_begin(struct worker *);
+void login_audit_free(struct audit *); /* NULL is fine */
 
 #endif

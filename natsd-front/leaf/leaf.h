@@ -164,14 +164,14 @@ struct leaf MEMBERS(
 #define leaf_to_unlist(l) OWNED(owner_has_lock(), *(l))
 
 #define LEAF_MAY_CHANGE(l) (owner_is((l)->worker) && ((l)->unchecked_public.home == NULL || owner_has_lock()))
-#define leaf_public(l) OWNED_SHOWN((l)->worker, (l)->unchecked_public)
+#define leaf_public(l) OWNED_TO_READ((l)->worker, (l)->unchecked_public)
 #define leaf_public_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_public)
 
 /*
  * Access to the link's facts about the other server: names, source, isolation and filter.  Other
  * workers read them under links_lock(), so an established connection changes them only under it.
  */
-#define leaf_peer(l) OWNED_SHOWN((l)->worker, (l)->unchecked_own.link)
+#define leaf_peer(l) OWNED_TO_READ((l)->worker, (l)->unchecked_own.link)
 #define leaf_peer_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_own.link)
 
 /*

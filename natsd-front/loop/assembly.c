@@ -252,7 +252,7 @@ assembly_worker_free(struct worker *w)
 		return;
 	free_conns(w);
 	early_free(w->early);
-	audit_free(w->audit);
+	login_audit_free(w->audit);
 	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {
 		discard_unread(w->links[i].from);
 		if (w->links[i].to != NULL)
@@ -323,7 +323,7 @@ assembly_links_free(struct shared *sh)
 	leaves_free(sh->leaves);
 	gateways_free(sh->gateways);
 	cluster_free(sh->cluster);
-	census_free(sh->census);
+	server_reports_free(sh->census);
 	conns_events_free(sh->conns_events);
 	problem_log_free(sh->problem_log);
 	links_free(sh->links);

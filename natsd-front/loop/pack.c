@@ -196,7 +196,7 @@ pack_rest(struct shared *sh, struct image_out *out, struct pack_sockets *sockets
 	}
 	for (unsigned i = 0; i < sh->nworkers; i++)
 		reply_paths_pack(sh->pub[i].worker, out);
-	census_pack(sh->census, out);
+	server_reports_pack(sh->census, out);
 	pack_tables(sh, out);
 	for (unsigned i = 0; i < sh->nworkers; i++)
 		peers_pack(sh->pub[i].worker, out);
@@ -215,7 +215,7 @@ pack_worker_bytes(const struct worker *w)
 	for (enum pass pass = 0; pass < PASSES; pass++)
 		pack_conns(w, pass, &out, NULL);
 	reply_paths_pack(w, &out);
-	census_pack(w->index == ROUTE_WORKER ? w->shared->census : NULL, &out);
+	server_reports_pack(w->index == ROUTE_WORKER ? w->shared->census : NULL, &out);
 	mqtt_pack_broker(w, &out);
 	peers_pack(w, &out);
 	(void)image_out_end(&out, NULL);

@@ -71,7 +71,7 @@ ring_is_empty(struct ring *r)
 }
 
 void
-turn_hear_main(struct worker *w)
+turn_read_main_ring(struct worker *w)
 {
 	struct ring_rec rec;
 
@@ -124,7 +124,7 @@ turn_enter(struct worker *w)
 	w->receivers_left = WORKER_RECEIVERS_A_TURN;
 	w->now = mono_now();
 	w->wall_ns = w->now.ns + w->wall_offset_ns;
-	turn_hear_main(w);
+	turn_read_main_ring(w);
 	order_turn(w);
 }
 
@@ -336,7 +336,7 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 
 /* Whether the worker has work that does not show in its incoming rings. */
 static bool
-has_duty(const struct worker *w)
+has_work_outside_rings(const struct worker *w)
 {
 	/* The last two terms: a ring got room after this turn had checked the connections that wait
 	 * for it. */
@@ -349,7 +349,7 @@ has_duty(const struct worker *w)
 bool
 turn_has_work(struct worker *w)
 {
-	return (has_duty(w) || !each_ring(w, ring_is_empty) ||
+	return (has_work_outside_rings(w) || !each_ring(w, ring_is_empty) ||
 	    atomic_load(&w->shared->pub[w->index].ask) != NULL);
 }
 
@@ -362,7 +362,7 @@ turn_rings_awake(struct worker *w)
 bool
 turn_may_sleep(struct worker *w)
 {
-	if (has_duty(w))
+	if (has_work_outside_rings(w))
 		return (false);
 	if (each_ring(w, ring_sleep) && atomic_load(&w->shared->pub[w->index].ask) == NULL)
 		return (true);
@@ -374,7 +374,7 @@ turn_may_sleep(struct worker *w)
 static bool
 may_sleep(struct worker *w)
 {
-	if (has_duty(w) || !turn_may_sleep(w))
+	if (has_work_outside_rings(w) || !turn_may_sleep(w))
 		return (false);
 	if (gather_sleep(w->gather))
 		return (true);

@@ -49,9 +49,9 @@ bool turn_has_work(struct worker *);
 void turn_take(struct worker *);
 struct mono turn_next_wake(const struct worker *);
 
-/* turn_hear_main - handles the messages from the main thread.  The main thread may call it itself
+/* turn_read_main_ring - handles the messages from the main thread.  The main thread may call it itself
  * before the worker runs. */
-void turn_hear_main(struct worker *);
+void turn_read_main_ring(struct worker *);
 
 /* worker_from_main - handles one message from the main thread (worker_main.c). */
 void worker_from_main(struct worker *, const struct ring_rec *);

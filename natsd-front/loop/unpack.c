@@ -294,7 +294,7 @@ on_whole(struct unpack *u, const struct image_record *r, struct err *e)
 		return (reply_paths_unpack(sh, &r->reply_path, e));
 	case IMAGE_CENSUS:
 	case IMAGE_REPORT:
-		return (census_unpack(sh->census, r, e));
+		return (server_reports_unpack(sh->census, r, e));
 	case IMAGE_ANNOUNCED: /* no sh->links if a reload has removed the last leaf remote */
 		return (sh->links != NULL ? interest_set_unpack(sh->links, &r->announced, e) : 0);
 	case IMAGE_REPLY:
@@ -354,7 +354,7 @@ serve(struct worker *w)
 	mqtt_continue(w);
 	begin_all(&w->server_conns);
 	begin_all(&w->conns);
-	audit_begin(w);
+	login_audit_begin(w);
 }
 
 void

@@ -72,7 +72,7 @@ begin_links(struct worker *w)
 	struct err e;
 
 	if ((links = links_new(w, &e)) == NULL || interest_announce(sh->interest, sh) != 0 ||
-	    census_listen(sh->census) != 0)
+	    server_reports_listen(sh->census) != 0)
 		fatal("no memory for links to other servers");
 	links_control(links)->may_not_connect = true;
 	sh->links = links;
@@ -279,7 +279,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_ANNOUNCE:
 		request_announce(w);
-		census_tick(w);
+		server_reports_tick(w);
 		return;
 	case LOCAL_CLOSE_ANY:
 		conn_close_random(w, shut_down);
@@ -329,7 +329,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_CLAIMS:
 		peer_account_changed(w, m.account.id);
 		gateways_add_account(gateways_of(w), accounts_get(&w->shared->accounts, m.account.id));
-		census_ask(w, accounts_get(&w->shared->accounts, m.account.id));
+		server_reports_ask(w, accounts_get(&w->shared->accounts, m.account.id));
 		if (w->mqtt != NULL)
 			mqtt_users_changed(w, accounts_get(&w->shared->accounts, m.account.id));
 		each_in_account(w, &m.account, review);

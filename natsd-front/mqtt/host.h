@@ -11,7 +11,7 @@ struct mqtt_host {
 	struct mqtt_broker broker; /* its ctx is the worker */
 	struct id_table agents;	   /* struct mqtt_agent, by account number */
 	struct mono started, discover_at; /* discover_at 0: no further search for stored sessions */
-	size_t queued_told; /* the bytes that this worker has added to mqtt_siblings.queued */
+	size_t queued_bytes_reported; /* the bytes that this worker has added to mqtt_siblings.queued */
 	bool retaining;	    /* a retained message may be among its queued requests */
 	bool stopped;
 };

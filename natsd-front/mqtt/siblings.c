@@ -175,7 +175,7 @@ next_version(struct mqtt_siblings *all, const struct mqtt_tenant *t, struct str 
  * waits until it has been sent to the stream.
  */
 struct mqtt_version
-mqtt_retaining(struct mqtt_tenant *t, struct str subject)
+mqtt_number_retained(struct mqtt_tenant *t, struct str subject)
 {
 	struct mqtt_broker *b = t->broker;
 	struct worker *w = mqtt_worker(b);
@@ -194,9 +194,9 @@ mqtt_siblings_update(struct worker *w)
 	struct mqtt_host *h = w->mqtt;
 	size_t queued = mqtt_queued_bytes(&h->broker);
 
-	if (queued != h->queued_told)
-		atomic_fetch_add(&all->queued, queued - h->queued_told);
-	h->queued_told = queued;
+	if (queued != h->queued_bytes_reported)
+		atomic_fetch_add(&all->queued, queued - h->queued_bytes_reported);
+	h->queued_bytes_reported = queued;
 	h->broker.queued_elsewhere = atomic_load(&all->queued) - queued;
 	if (!h->retaining || h->broker.outbox.len > 0)
 		return;
@@ -206,7 +206,7 @@ mqtt_siblings_update(struct worker *w)
 }
 
 bool
-mqtt_follows_retained(struct mqtt_broker *b, struct mono *since)
+mqtt_earlier_retained_are_sent(struct mqtt_broker *b, struct mono *since)
 {
 	struct worker *w = mqtt_worker(b);
 	struct shared *sh = w->shared;

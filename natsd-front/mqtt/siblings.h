@@ -23,9 +23,9 @@ void mqtt_siblings_update(struct worker *);
 int64_t mqtt_siblings_tally(const struct mqtt_tenant *, uint64_t key, int64_t delta);
 bool mqtt_is_home(const struct mqtt_broker *, struct str id);
 int mqtt_pass_review(struct mqtt_tenant *, const char *id);
-struct mqtt_version mqtt_retaining(struct mqtt_tenant *, struct str subject);
+struct mqtt_version mqtt_number_retained(struct mqtt_tenant *, struct str subject);
 struct id_table *mqtt_lock_contests(struct mqtt_broker *, bool always);
 void mqtt_unlock_contests(struct mqtt_broker *);
-bool mqtt_follows_retained(struct mqtt_broker *, struct mono *since);
+bool mqtt_earlier_retained_are_sent(struct mqtt_broker *, struct mono *since);
 
 #endif

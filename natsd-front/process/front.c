@@ -233,7 +233,7 @@ make_census(struct front *f, struct err *e)
 		return (0);
 	if (f->shared->restarted)
 		sequencer_resume(f->shared->sequencer, f->settings->o.start_wall_ns);
-	f->shared->census = census_new(w, f->shared->restarted);
+	f->shared->census = server_reports_new(w, f->shared->restarted);
 	f->shared->conns_events = conns_events_new(w);
 	return (f->shared->census == NULL || f->shared->conns_events == NULL ? err_set(e, "no memory") : 0);
 }

@@ -158,7 +158,7 @@ take_socket(void *ctx, enum listener_id id, struct local_adopt *a, struct err *e
 /* ---- reading the old front's saved state ---- */
 
 static bool
-workers_have_heard_all(const struct front *f)
+main_rings_are_drained(const struct front *f)
 {
 	for (unsigned i = 0; i < f->shared->nworkers; i++)
 		if (ring_out_pending(f->threads[i].link.to) || ring_used(ring_out_ring(f->threads[i].link.to)) != 0 ||
@@ -174,11 +174,11 @@ put_accounts_in_service(struct front *f)
 	do {
 		front_flush(f);
 		for (unsigned i = 0; i < f->shared->nworkers; i++) {
-			turn_hear_main(f->threads[i].worker);
+			turn_read_main_ring(f->threads[i].worker);
 			(void)link_flush(&f->threads[i].worker->main);
 		}
 		front_hear(f);
-	} while (!workers_have_heard_all(f));
+	} while (!main_rings_are_drained(f));
 }
 
 /* The PONG renews the supervisor's deadline for this start.  A timeout would gain nothing: the

@@ -91,7 +91,7 @@ on_done(struct helper_job *job, struct worker *w)
 	if (rq->answer.len != 0 && !(w->shared->other_servers != 0 && subscribers_ask_others(w, rq)))
 		own_msg_publish(w, rq->account, rq->reply, &rq->answer, rq->answer_hdr);
 	if (rq->service->where == SERVICE_OTHERS && rq->service->page != NULL)
-		census_relay(w, rq->account, strrchr(rq->service->subject, '.') + 1, rq->reply,
+		server_reports_relay(w, rq->account, strrchr(rq->service->subject, '.') + 1, rq->reply,
 		    rq->body);
 	request_free(rq);
 }
@@ -172,7 +172,7 @@ request_take(struct delivery *d, struct sub *sub)
 	if (d->streamed || (remote && s != NULL && (s->write != NULL || s->sums)))
 		return (false);
 	if (s == NULL && sub->role_sid < REQUEST_SID_CALLOUT)
-		return (census_take(d, sub));
+		return (server_reports_take(d, sub));
 	if (s == NULL)
 		return (sub->role_sid == REQUEST_SID_CALLOUT ? callout_take(d, sub) : claims_take(d, sub));
 	/* Of the server's own requests only natsd-js's survey for placement is answered. */

@@ -186,7 +186,7 @@ ask_about(struct worker *w, const struct account *a, const char *what, const cha
 }
 
 void
-census_ask(struct worker *w, struct account *a)
+server_reports_ask(struct worker *w, struct account *a)
 {
 	char reply[OWN_MSG_REPLY_MAX];
 
@@ -209,11 +209,11 @@ on_welcome(evutil_socket_t fd, short what, void *arg)
 	conns_event_repeat(c->w, c->restarted);
 	for (size_t i = 0; i < s->o.access->naccounts; i++)
 		if (s->accounts[i].max_conns >= 0)
-			census_ask(c->w, s->accounts[i].account);
+			server_reports_ask(c->w, s->accounts[i].account);
 }
 
 void
-census_tick(struct worker *w)
+server_reports_tick(struct worker *w)
 {
 	struct census *c = w->shared->census;
 
@@ -232,7 +232,7 @@ census_tick(struct worker *w)
 }
 
 uint32_t
-census_servers_using(const struct worker *w, const struct account *a)
+server_reports_servers_using(const struct worker *w, const struct account *a)
 {
 	const struct server *s;
 	uint32_t n = 0;
@@ -246,7 +246,7 @@ census_servers_using(const struct worker *w, const struct account *a)
 }
 
 struct subscriber_counts *
-census_counts(const struct worker *w)
+server_reports_counts(const struct worker *w)
 {
 	return (&w->shared->census->counts);
 }
@@ -255,7 +255,7 @@ census_counts(const struct worker *w)
 
 /* The reply subject holds the way back, sealed so that nobody can publish into an account at will. */
 void
-census_relay(struct worker *w, const struct account *a, const char *what, struct str reply,
+server_reports_relay(struct worker *w, const struct account *a, const char *what, struct str reply,
     struct str body)
 {
 	char back[OWN_MSG_REPLY_MAX], inbox[OWN_MSG_REPLY_MAX];
@@ -333,7 +333,7 @@ pass_on(struct worker *w, enum topic topic, struct str subject, struct str paylo
 }
 
 bool
-census_take(struct delivery *d, struct sub *sub)
+server_reports_take(struct delivery *d, struct sub *sub)
 {
 	enum topic topic = (enum topic)(sub->role_sid - REQUEST_SID_CENSUS);
 	const struct msg *m = d->msg;
@@ -367,13 +367,13 @@ subscribe(struct shared *sh, const struct options *o)
 }
 
 int
-census_listen(struct census *c)
+server_reports_listen(struct census *c)
 {
 	return (c == NULL ? 0 : subscribe(c->w->shared, &c->w->settings->o));
 }
 
 struct census *
-census_new(struct worker *w, bool restarted)
+server_reports_new(struct worker *w, bool restarted)
 {
 	struct census *c = malloc(sizeof(*c));
 
@@ -381,7 +381,7 @@ census_new(struct worker *w, bool restarted)
 		return (NULL);
 	*c = (struct census){ .w = w, .restarted = restarted, .repeated = w->now };
 	randombytes_buf(c->secret, sizeof(c->secret));
-	if ((w->shared->links != NULL && census_listen(c) != 0) ||
+	if ((w->shared->links != NULL && server_reports_listen(c) != 0) ||
 	    (c->welcome = evtimer_new(w->base, on_welcome, c)) == NULL) {
 		free(c);
 		return (NULL);
@@ -390,7 +390,7 @@ census_new(struct worker *w, bool restarted)
 }
 
 void
-census_free(struct census *c)
+server_reports_free(struct census *c)
 {
 	if (c == NULL)
 		return;
@@ -407,7 +407,7 @@ census_free(struct census *c)
 /* ---- in an image ---- */
 
 void
-census_pack(const struct census *c, struct image_out *out)
+server_reports_pack(const struct census *c, struct image_out *out)
 {
 	const struct server *s;
 	const struct share *share;
@@ -424,7 +424,7 @@ census_pack(const struct census *c, struct image_out *out)
 }
 
 int
-census_unpack(struct census *c, const struct image_record *record, struct err *e)
+server_reports_unpack(struct census *c, const struct image_record *record, struct err *e)
 {
 	const struct image_report *r = &record->report;
 

@@ -11,30 +11,30 @@
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/image/image.h"
 
-/* census_new - `restarted`: other servers may still count connections of the front before this one.
+/* server_reports_new - `restarted`: other servers may still count connections of the front before this one.
  * NULL: no memory. */
-struct census *census_new(struct worker *, bool restarted);
-void census_free(struct census *);
+struct census *server_reports_new(struct worker *, bool restarted);
+void server_reports_free(struct census *);
 
-/* census_listen - the server has got links after its start.  NULL is fine.  0; -1: no memory. */
-int census_listen(struct census *); /* NULL is fine */
+/* server_reports_listen - the server has got links after its start.  NULL is fine.  0; -1: no memory. */
+int server_reports_listen(struct census *); /* NULL is fine */
 
-bool census_take(struct delivery *, struct sub *); /* of its own subscriptions */
-void census_tick(struct worker *);		   /* at least every ten seconds */
+bool server_reports_take(struct delivery *, struct sub *); /* of its own subscriptions */
+void server_reports_tick(struct worker *);		   /* at least every ten seconds */
 
-uint32_t census_servers_using(const struct worker *, const struct account *);
-struct subscriber_counts *census_counts(const struct worker *);
+uint32_t server_reports_servers_using(const struct worker *, const struct account *);
+struct subscriber_counts *server_reports_counts(const struct worker *);
 
-/* census_ask - for the connections of an account that was just loaded.  Outside of deliver(). */
-void census_ask(struct worker *, struct account *);
+/* server_reports_ask - for the connections of an account that was just loaded.  Outside of deliver(). */
+void server_reports_ask(struct worker *, struct account *);
 
-/* census_relay - passes a client's request about its own account on to the other servers, as
+/* server_reports_relay - passes a client's request about its own account on to the other servers, as
  * "$SYS.REQ.ACCOUNT.<account>.<what>".  Any worker, outside of deliver(). */
-void census_relay(struct worker *, const struct account *, const char *what, struct str reply,
+void server_reports_relay(struct worker *, const struct account *, const char *what, struct str reply,
     struct str body);
 
-/* Through a hand-over; a NULL census is fine.  census_unpack - CENSUS or REPORT.  0; -1: the reason. */
-void census_pack(const struct census *, struct image_out *);
-int census_unpack(struct census *, const struct image_record *, struct err *);
+/* Through a hand-over; a NULL census is fine.  server_reports_unpack - CENSUS or REPORT.  0; -1: the reason. */
+void server_reports_pack(const struct census *, struct image_out *);
+int server_reports_unpack(struct census *, const struct image_record *, struct err *);
 
 #endif

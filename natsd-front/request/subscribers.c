@@ -17,7 +17,7 @@
 #include "natsd-front/request/service.h"
 #include "natsd-front/request/subscribers.h"
 
-#define PATIENCE_US 500000
+#define REPLY_TIMEOUT_US 500000
 #define COUNTS_MAX 1024u
 #define QUEUE_MAX 4096u
 
@@ -114,7 +114,7 @@ on_due(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	id_table_remove(&census_counts(c->w)->by_number, c->number);
+	id_table_remove(&server_reports_counts(c->w)->by_number, c->number);
 	event_del(&c->due);
 	c->w->hooks->enter(c->w);
 	if (buf_addf(&body, "%llu\r\n", (unsigned long long)c->sum) == 0)
@@ -158,8 +158,8 @@ bool
 subscribers_ask_others(struct worker *w, const struct request *rq)
 {
 	const struct account *a = account_of(rq);
-	uint32_t awaited = a != NULL ? census_servers_using(w, a) : 0;
-	struct subscriber_counts *all = census_counts(w);
+	uint32_t awaited = a != NULL ? server_reports_servers_using(w, a) : 0;
+	struct subscriber_counts *all = server_reports_counts(w);
 	struct count *c;
 
 	if (awaited == 0 || all->by_number.count >= COUNTS_MAX ||
@@ -171,7 +171,7 @@ subscribers_ask_others(struct worker *w, const struct request *rq)
 	add_to(c, buf_str(&rq->answer));
 	evtimer_assign(&c->due, w->base, on_due, c);
 	if (id_table_put(&all->by_number, c->number, c) != 0 ||
-	    event_add(&c->due, &(struct timeval){ .tv_usec = PATIENCE_US }) != 0)
+	    event_add(&c->due, &(struct timeval){ .tv_usec = REPLY_TIMEOUT_US }) != 0)
 		event_active(&c->due, EV_TIMEOUT, 0);
 	w->shared->requests_begun++;
 	ask(c, a, question_of(rq));

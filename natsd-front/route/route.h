@@ -191,7 +191,7 @@ struct member {
 	struct member_control unchecked_control;
 };
 
-#define member_roster(m) OWNED_SHOWN(ROUTE_WORKER, (m)->unchecked_roster)
+#define member_roster(m) OWNED_TO_READ(ROUTE_WORKER, (m)->unchecked_roster)
 #define member_roster_to_change(m) OWNED_TO_CHANGE(ROUTE_WORKER, (m)->unchecked_roster)
 #define member_control(m) OWNED(owner_is(ROUTE_WORKER), (m)->unchecked_control)
 
@@ -248,7 +248,7 @@ struct cluster {
 	struct cluster_urls unchecked_urls;
 };
 
-#define cluster_roster(cl) OWNED_SHOWN(ROUTE_WORKER, (cl)->unchecked_roster)
+#define cluster_roster(cl) OWNED_TO_READ(ROUTE_WORKER, (cl)->unchecked_roster)
 #define cluster_roster_to_change(cl) OWNED_TO_CHANGE(ROUTE_WORKER, (cl)->unchecked_roster)
 #define cluster_control(cl) OWNED(owner_is(ROUTE_WORKER), (cl)->unchecked_control)
 #define cluster_urls(cl) OWNED_CONST(owner_is(ROUTE_WORKER), (cl)->unchecked_urls)

@@ -168,7 +168,7 @@ make_links(struct worker *w)
 	sh->sub_log = sub_log_new(&e);
 	must(sh->sub_log != NULL && assembly_links_new(w, &e) == 0);
 	links_control(sh->links)->may_not_connect = true;
-	must((sh->census = census_new(w, true)) != NULL);
+	must((sh->census = server_reports_new(w, true)) != NULL);
 }
 
 int

@@ -39,7 +39,7 @@ tenant_free(struct mqtt_tenant *t)
  * or -1 without memory.
  */
 static int
-hear_peers(struct mqtt_tenant *t)
+watch_peer_saves(struct mqtt_tenant *t)
 {
 	return (mqtt_has_peers(t) ? mqtt_inbox_open(t, &t->saves, STR(MQTT_REPLIES "*.SP.*.*"), STR_NONE) : 0);
 }
@@ -57,7 +57,7 @@ mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name
 		.saves = { .take = mqtt_record_saved_elsewhere, .ctx = t } };
 	TAILQ_INIT(&t->flappers_by_age);
 	(void)snprintf(replies, sizeof(replies), MQTT_REPLIES "%s.>", b->name);
-	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 || hear_peers(t) != 0 ||
+	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 || watch_peer_saves(t) != 0 ||
 	    mqtt_doubts_init(t) != 0) {
 		tenant_free(t);
 		return (NULL);
@@ -158,20 +158,20 @@ on_finished(const struct mqtt_call *call)
 
 /* Subscribes to other servers' session saves, once a reload has added the first link. */
 static void
-meet_peers(struct mqtt_broker *b)
+watch_all_peer_saves(struct mqtt_broker *b)
 {
 	struct mqtt_tenant *t;
 
-	b->hears_peers = true;
+	b->watches_peer_saves = true;
 	SLIST_FOREACH(t, &b->tenants, link)
-		b->hears_peers &= hear_peers(t) == 0;
+		b->watches_peer_saves &= watch_peer_saves(t) == 0;
 }
 
 void
 mqtt_broker_run(struct mqtt_broker *b)
 {
-	if (b->has_peers && !b->hears_peers)
-		meet_peers(b);
+	if (b->has_peers && !b->watches_peer_saves)
+		watch_all_peer_saves(b);
 	mqtt_requests_finish(b, on_finished);
 	if (!b->retiring)
 		wheel_run(b->timers, b->now, mqtt_session_timer, NULL);

@@ -329,7 +329,7 @@ mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
 	struct mqtt_encoded e;
 
 	/* If another broker stores it, a new consumer may not exist yet, and would then not bring it. */
-	if (!stored || !mqtt_has_company(p->filter->session->tenant))
+	if (!stored || !mqtt_streams_are_shared(p->filter->session->tenant))
 		mqtt_backlog_note_live(p, &m);
 	if (stored)
 		return (MQTT_FROM_STREAM);

@@ -130,7 +130,7 @@ struct mqtt_env {
 	 * retaining - numbers a retained message that is about to be queued for JetStream.
 	 * lock_contests - locks and returns the table of overwrite.c.  If that is empty and
 	 * `always` is false, returns NULL without locking.
-	 * follows_retained - true once new requests will reach JetStream after all retained
+	 * earlier_retained_are_sent - true once new requests will reach JetStream after all retained
 	 * messages that any broker queued before *since.  Sets *since to now if it is 0.
 	 */
 	int64_t (*tally)(const struct mqtt_tenant *, uint64_t key, int64_t delta);
@@ -139,7 +139,7 @@ struct mqtt_env {
 	struct mqtt_version (*retaining)(struct mqtt_tenant *, struct str subject);
 	struct id_table *(*lock_contests)(struct mqtt_broker *, bool always);
 	void (*unlock_contests)(struct mqtt_broker *);
-	bool (*follows_retained)(struct mqtt_broker *, struct mono *since);
+	bool (*earlier_retained_are_sent)(struct mqtt_broker *, struct mono *since);
 
 	/*
 	 * The server.

@@ -33,7 +33,7 @@ find_or_make(struct id_table *contests, uint64_t topic)
 }
 
 void
-mqtt_overwrite_waits(struct mqtt_broker *b, struct mqtt_overwrite *o)
+mqtt_overwrite_note_waiting(struct mqtt_broker *b, struct mqtt_overwrite *o)
 {
 	if (o->version.number == 0 || o->is_sent || o->contest != NULL)
 		return;

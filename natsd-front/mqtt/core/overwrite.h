@@ -24,9 +24,9 @@ struct mqtt_overwrite {
 	bool is_sent;
 };
 
-/* mqtt_overwrite_waits - registers a retained message that could not be sent at once, so that it is
+/* mqtt_overwrite_note_waiting - registers a retained message that could not be sent at once, so that it is
  * ordered against later ones on its topic.  Without memory it stays unordered. */
-void mqtt_overwrite_waits(struct mqtt_broker *, struct mqtt_overwrite *);
+void mqtt_overwrite_note_waiting(struct mqtt_broker *, struct mqtt_overwrite *);
 
 /* mqtt_overwrite_begin - call it before each attempt to send; the result says whether to send.
  * mqtt_overwrite_unsent - call it if that attempt has failed. */

@@ -192,7 +192,7 @@ keeps_retain_flag(const struct passage *r)
 	const struct mqtt_tenant *t = r->tenant;
 
 	return (r->device == NULL || r->staged_seq != 0 || r->stored || t->keeps_retain_flag ||
-	    t->fetches > 0 || mqtt_has_company(t));
+	    t->fetches > 0 || mqtt_streams_are_shared(t));
 }
 
 /* Builds the message's NATS headers in broker->headers, with the extra header `name` unless that is

@@ -113,7 +113,7 @@ plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, s
 	char subject[PREFIX_MAX];
 	int rc = 0;
 
-	if (mqtt_has_company(t))
+	if (mqtt_streams_are_shared(t))
 		rc = t->broker->env->list_queues(t, subject_of(p, "_", subject), m->subject, &queues);
 	if (rc == 0)
 		rc = add_stops(t, buf_str(&queues), true, route);
@@ -224,7 +224,7 @@ mqtt_relay_listen(struct mqtt_part *p)
 	struct mqtt_tenant *t = p->filter->session->tenant;
 	char subject[PREFIX_MAX], queue[STOP_CHARS + 1];
 
-	if (!mqtt_has_company(t))
+	if (!mqtt_streams_are_shared(t))
 		return (0);
 	p->relay.take = on_relayed;
 	p->relay.ctx = p;

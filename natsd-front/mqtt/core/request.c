@@ -292,7 +292,7 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 	r = parse_reply(call, text, &why);
 	if (r.code == MQTT_JS_NO_LEADER && (call->kept != NULL || call->sent.record != NULL))
 		return;
-	if (call->resendable && !mqtt_resend_settles(mqtt_call_device(call), &call->sent, r.error == NULL))
+	if (call->resendable && !mqtt_resend_accept_reply(mqtt_call_device(call), &call->sent, r.error == NULL))
 		return;
 	id_table_remove(&b->calls, id);
 	TAILQ_REMOVE(&b->calls_by_age, call, link);
@@ -465,7 +465,7 @@ inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str 
 	o = new_version(t, r);
 	if (former != 0 && o.version.number != 0)
 		o.version.number = former;
-	mqtt_overwrite_waits(t->broker, &o);
+	mqtt_overwrite_note_waiting(t->broker, &o);
 	return (o);
 }
 
@@ -723,7 +723,7 @@ note_waiting(struct mqtt_broker *b)
 	TAILQ_FOREACH_REVERSE(call, &b->calls_by_age, mqtt_calls, link) {
 		if (call->id <= b->last_waiting)
 			break;
-		mqtt_overwrite_waits(b, &call->overwrite);
+		mqtt_overwrite_note_waiting(b, &call->overwrite);
 	}
 	b->last_waiting = b->last_call;
 }

@@ -37,7 +37,7 @@ mqtt_resend_rank(struct mqtt_device *d, struct mqtt_sent *sent)
 }
 
 bool
-mqtt_resend_settles(struct mqtt_device *d, struct mqtt_sent *sent, bool is_stored)
+mqtt_resend_accept_reply(struct mqtt_device *d, struct mqtt_sent *sent, bool is_stored)
 {
 	if (d == NULL || sent->rank == 0)
 		return (true);

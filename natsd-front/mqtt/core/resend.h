@@ -35,11 +35,11 @@ void mqtt_resend_forget(struct mqtt_broker *, struct mqtt_sent *);
 
 /*
  * mqtt_resend_rank - notes that this message must be stored after the client's earlier ones.
- * mqtt_resend_settles - call it at the reply.  False: the message was stored ahead of an earlier
+ * mqtt_resend_accept_reply - call it at the reply.  False: the message was stored ahead of an earlier
  * one, so it stays open and will be sent again.
  */
 void mqtt_resend_rank(struct mqtt_device *, struct mqtt_sent *);
-bool mqtt_resend_settles(struct mqtt_device *, struct mqtt_sent *, bool is_stored);
+bool mqtt_resend_accept_reply(struct mqtt_device *, struct mqtt_sent *, bool is_stored);
 
 /* mqtt_resend_step - what to do about an unanswered request; call it for the oldest first.
  * mqtt_resend_done - notes that the request has been sent again. */

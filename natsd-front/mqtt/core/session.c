@@ -292,14 +292,14 @@ step_failed(struct mqtt_session *s)
 	(void)settle_will(s);
 	if (s->device != NULL)
 		detach(s);
-	if (s->forestalled && s->will_stored && mqtt_has_peers(s->tenant))
+	if (s->save_conflicted && s->will_stored && mqtt_has_peers(s->tenant))
 		mqtt_will_end(s, false); /* the server that saved first publishes the Will */
 	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
 		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, REVIEW_MS));
 	end_eviction(s, MQTT_EVICTION_FAILED);
 	mqtt_change_end(s);
 	mqtt_record_clear(s, false);
-	s->failed = s->forestalled = s->loaded = s->dirty = false;
+	s->failed = s->save_conflicted = s->loaded = s->dirty = false;
 	s->seq = s->peer_seq = 0;
 	s->tenant->has_streams = false; /* check the streams again: one may have been deleted */
 	return (MQTT_SETTLED);
@@ -392,7 +392,7 @@ step_measured(struct mqtt_session *s)
 static enum mqtt_state
 step_changed(struct mqtt_session *s)
 {
-	if (!mqtt_change_follows_retained(s)) {
+	if (!mqtt_change_may_read_retained(s)) {
 		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
 		return (MQTT_CHANGING);
 	}
@@ -491,8 +491,8 @@ step_open(struct mqtt_session *s)
 static enum mqtt_state
 step_load(struct mqtt_session *s)
 {
-	s->loaded &= !s->forestalled;
-	s->forestalled = false;
+	s->loaded &= !s->save_conflicted;
+	s->save_conflicted = false;
 	s->tenant->has_streams = s->tenant->sweep_due = true;
 	mqtt_record_load(s);
 	return (MQTT_LOADING);
@@ -586,7 +586,7 @@ next_step(const struct mqtt_session *s)
 	case MQTT_LOADING:
 		return (step_open);
 	case MQTT_OPENING:
-		return (s->forestalled ? step_load : step_opened);
+		return (s->save_conflicted ? step_load : step_opened);
 	case MQTT_ACCEPTING:
 		return (step_accept);
 	case MQTT_CHANGING:

@@ -250,7 +250,7 @@ note_conflict(struct mqtt_session *s, const char *why)
 		s->peer_seq = s->seq + 1;
 		return;
 	}
-	s->forestalled = true;
+	s->save_conflicted = true;
 	if (s->device->accepted || s->conflicts++ >= CONFLICTS_MAX)
 		mqtt_session_fail(s, "unable to persist session", why);
 }

@@ -84,7 +84,7 @@ on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 /* Creates the consumer again once a running deletion has ended.  Another worker's delete request
  * could otherwise reach JetStream after our request to create it. */
 static void
-outlast_deletion(const struct mqtt_part *p)
+recreate_after_deletion(const struct mqtt_part *p)
 {
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_context *config = mqtt_context_new(mqtt_config(s, p));
@@ -125,7 +125,7 @@ mqtt_share_join(struct mqtt_part *p)
 	LIST_INSERT_HEAD(members, p, member);
 	s->shared++;
 	if (sum >= DELETION)
-		outlast_deletion(p);
+		recreate_after_deletion(p);
 	return (0);
 }
 
@@ -173,7 +173,7 @@ static void on_doubts_waited(const struct mqtt_call *, const struct mqtt_reply *
 /* Looks at the group again shortly, since stored sessions that may be members are not loaded yet.
  * The call blocks no session, since that one's own loading may be what it waits for. */
 static void
-outlast_doubts(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t waits)
+recheck_group_later(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t waits)
 {
 	if (config != NULL && waits < DOUBT_WAITS)
 		mqtt_wait(t, &(struct mqtt_call){ .done = on_doubts_waited, .context = config,
@@ -203,7 +203,7 @@ on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 	enum standing standing = count_members(call->tenant, consumer_of(call), 0);
 
 	if (r->code == MQTT_JS_NO_MESSAGE && standing == GROUP_IN_DOUBT)
-		outlast_doubts(call->tenant, call->context, 0);
+		recheck_group_later(call->tenant, call->context, 0);
 	else if (r->code == MQTT_JS_NO_MESSAGE && standing == GROUP_EMPTY)
 		mqtt_consumer_delete(call->tenant, MQTT_MESSAGES, consumer_of(call),
 		    &(struct mqtt_call){ .done = on_deleted, .session = call->session,
@@ -269,7 +269,7 @@ on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 	else if (standing == GROUP_EMPTY && tally(t, consumer, 1) > 0)
 		standing = delete_if_empty(t, NULL, consumer, -1);
 	if (standing == GROUP_IN_DOUBT)
-		outlast_doubts(t, call->context, call->tag + 1);
+		recheck_group_later(t, call->context, call->tag + 1);
 }
 
 /* Removes a member permanently, on a server without links.  True: it was the last, and the consumer
@@ -283,7 +283,7 @@ leave_for_good(const struct mqtt_part *p)
 	if (standing == GROUP_IN_DOUBT) {
 		struct mqtt_context *config = mqtt_context_new(mqtt_config(s, p));
 
-		outlast_doubts(s->tenant, config, 0);
+		recheck_group_later(s->tenant, config, 0);
 		mqtt_context_release(config);
 	}
 	return (standing == GROUP_EMPTY);
@@ -341,7 +341,7 @@ queue_of(const struct mqtt_part *p, char out[QUEUE_MAX])
 }
 
 int
-mqtt_share_appear(struct mqtt_part *p)
+mqtt_share_open_presence(struct mqtt_part *p)
 {
 	struct mqtt_tenant *t = p->filter->session->tenant;
 	char queue[QUEUE_MAX];

@@ -44,9 +44,9 @@ void mqtt_share_announce(const struct mqtt_part *, const struct mqtt_call *);
  */
 bool mqtt_share_leave(struct mqtt_part *, bool erase);
 
-/* mqtt_share_appear - on a server with links, opens the subscription `presence`, which shows other
+/* mqtt_share_open_presence - on a server with links, opens the subscription `presence`, which shows other
  * servers that this domain has a member.  Returns 0, or -1 without memory. */
-int mqtt_share_appear(struct mqtt_part *);
+int mqtt_share_open_presence(struct mqtt_part *);
 
 /*
  * For env->choose_shares, which adds a header line for each group that matches.

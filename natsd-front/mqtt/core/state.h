@@ -62,7 +62,7 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	/* names this broker in reply subjects; equals `node` on worker 0 */
 	char name[NAME_HASH_CHARS + 1];
 	/* all tenants have subscribed to other servers' session saves */
-	bool hears_peers;
+	bool watches_peer_saves;
 
 	/* Requests to JetStream and their replies (request.c). */
 	struct buf outbox, inbox;
@@ -75,7 +75,7 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	struct id_table calls;
 	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
-	uint64_t last_waiting; /* calls up to this id were passed to mqtt_overwrite_waits() */
+	uint64_t last_waiting; /* calls up to this id were passed to mqtt_overwrite_note_waiting() */
 	/* id of the last call of mqtt_broker_probe(), which tests before a hand-over whether
 	 * JetStream answers */
 	uint64_t last_probe;
@@ -336,7 +336,7 @@ struct mqtt_session MEMBERS(
 	/* Events that wait for the state to end. */
 	/* a step has failed: the state is dropped, and must be loaded again */
 	TRANSIENT(bool failed)
-	TRANSIENT(bool forestalled) /* another server saved the record before this one did */
+	TRANSIENT(bool save_conflicted) /* another server saved the record before this one did */
 	/* load the record: the timer fired without a client, or a scan of stored sessions found
 	 * it */
 	TRANSIENT(bool review_due)
@@ -423,9 +423,9 @@ mqtt_has_peers(const struct mqtt_tenant *t)
 	return (t->broker->has_peers);
 }
 
-/* mqtt_has_company - whether other workers or other servers use the same MQTT streams. */
+/* mqtt_streams_are_shared - whether other workers or other servers use the same MQTT streams. */
 static inline bool
-mqtt_has_company(const struct mqtt_tenant *t)
+mqtt_streams_are_shared(const struct mqtt_tenant *t)
 {
 	return (t->broker->has_peers || t->broker->siblings > 0);
 }

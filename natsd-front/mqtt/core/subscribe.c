@@ -90,11 +90,11 @@ on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
 }
 
 bool
-mqtt_change_follows_retained(struct mqtt_session *s)
+mqtt_change_may_read_retained(struct mqtt_session *s)
 {
 	struct mqtt_broker *b = s->tenant->broker;
 
-	return (s->change->subscribed.ns == 0 || b->env->follows_retained(b, &s->change->subscribed));
+	return (s->change->subscribed.ns == 0 || b->env->earlier_retained_are_sent(b, &s->change->subscribed));
 }
 
 void
@@ -309,7 +309,7 @@ mqtt_change_begin(struct mqtt_device *d, struct mqtt_packet *p)
 			ch->codes[i] = (uint8_t)unsubscribe(s, i);
 	}
 	if (p->type == MQTT_SUBSCRIBE) {
-		(void)d->broker->env->follows_retained(d->broker, &ch->subscribed);
+		(void)d->broker->env->earlier_retained_are_sent(d->broker, &ch->subscribed);
 		save_and_create(s, was_saved);
 	}
 	return (true);

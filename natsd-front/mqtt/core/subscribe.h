@@ -30,8 +30,8 @@ void mqtt_change_acknowledge(struct mqtt_session *);
 void mqtt_change_finish(struct mqtt_session *);
 void mqtt_change_end(struct mqtt_session *);
 
-/* mqtt_change_follows_retained - false: another broker may have delivered a retained message before the
+/* mqtt_change_may_read_retained - false: another broker may have delivered a retained message before the
  * subscriptions existed, and has not sent it to JetStream yet. */
-bool mqtt_change_follows_retained(struct mqtt_session *);
+bool mqtt_change_may_read_retained(struct mqtt_session *);
 
 #endif

@@ -164,7 +164,7 @@ start_part(struct mqtt_device *d, struct mqtt_part *p)
 		return (code);
 	if (exists(&p->consumer) && !mqtt_permits(d, MQTT_MAY_RECEIVE, str_of(p->consumer.deliver_subject)))
 		return (MQTT_NOT_AUTHORIZED);
-	if (is_shared(p) && (mqtt_share_appear(p) != 0 || mqtt_relay_listen(p) != 0))
+	if (is_shared(p) && (mqtt_share_open_presence(p) != 0 || mqtt_relay_listen(p) != 0))
 		return (MQTT_FAILED);
 	return (listen_to(p->filter->session, &p->consumer, is_shared(p)) == 0 ? MQTT_OK : MQTT_FAILED);
 }
@@ -308,7 +308,7 @@ waits_for_peer(const struct mqtt_call *call, struct json_value info)
 
 	if (!pick_bool(info, "push_bound") || !mqtt_has_peers(s->tenant) ||
 	    pick(call->context->json, "deliver_group").kind != JSON_NULL || call->tag == HANDOVER_WAITS ||
-	    s->device == NULL || s->forestalled || s->failed)
+	    s->device == NULL || s->save_conflicted || s->failed)
 		return (false);
 	mqtt_wait(s->tenant, &(struct mqtt_call){ .done = on_waited, .session = call->session,
 	    .context = call->context, .tag = call->tag, .brief = true });
@@ -444,7 +444,7 @@ mqtt_filters_meet_peers(struct mqtt_session *s)
 			if (!f->shared || p->live == NULL || p->announced)
 				continue;
 			mqtt_share_announce(p, NULL);
-			if (mqtt_share_appear(p) != 0 || mqtt_relay_listen(p) != 0)
+			if (mqtt_share_open_presence(p) != 0 || mqtt_relay_listen(p) != 0)
 				mqtt_starve(s->device, "a subscription");
 		}
 }

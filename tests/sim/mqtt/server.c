@@ -273,7 +273,7 @@ unlock_contests(struct mqtt_broker *b)
 }
 
 static bool
-follows_retained(struct mqtt_broker *b, struct mono *since)
+earlier_retained_are_sent(struct mqtt_broker *b, struct mono *since)
 {
 	*since = b->now;
 	return (true);
@@ -285,7 +285,7 @@ static const struct mqtt_env env = { .link = link_of, .write = put, .accept = ac
 	.subscribe = subscribe, .listen = listen_to, .unsubscribe = unsubscribe, .map = map,
 	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares,
 	.list_queues = list_queues, .publish = publish,
-	.tally = tally, .is_home = is_home, .retaining = retaining, .follows_retained = follows_retained,
+	.tally = tally, .is_home = is_home, .retaining = retaining, .earlier_retained_are_sent = earlier_retained_are_sent,
 	.lock_contests = lock_contests, .unlock_contests = unlock_contests,
 	.servers = servers, .random = fill_random, .count = count, .log = log_line, .evicted = evicted };
 

@@ -162,7 +162,7 @@ unpack_and_pack(struct rig *r)
 	for (unsigned i = 0; i < SAMPLE_WORKERS; i++)
 		rings[i][PEER_JS] = (struct local_peer_rings){ ROLE_JS, make_ring(1, RING_PRODUCER, &r->bells[i]),
 			make_ring(2, RING_CONSUMER, &r->bells[i]), { -1, -1 } };
-	ck_assert_ptr_nonnull(r->shared->census = census_new(r->workers[0], true));
+	ck_assert_ptr_nonnull(r->shared->census = server_reports_new(r->workers[0], true));
 	ck_assert_ptr_nonnull(account_track_latency(accounts_get(&r->shared->accounts, ACCOUNT_GLOBAL), STR(SAMPLE_SERVICE)));
 	r->shared->last_cid = r->cid = CONNS_MAX;
 	unpack_image(&u, now);
