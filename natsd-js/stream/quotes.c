@@ -10,7 +10,7 @@
 /* Prefixes of keys whose values contain nothing of a message: only numbers, hashes, and the names
  * and reply subjects of readers. */
 static const char *const impersonal[] = {
-	"cursor/", "open/", "pull/", "replica/", "losses", "letters/", "mirror/", "source/",
+	"cursor/", "open/", "pull/", "replica/", "losses", "letters/", "mirror/", "source/", "bypassed",
 };
 
 static uint64_t
