@@ -153,8 +153,9 @@ def each_use_waits_for_the_recount():
 		create_streams(js, USES)
 		js.restart()
 		pass_verification(js)
-		for done, (name, (function, _)) in enumerate(USES.items(), 1):
+		for name in USES:  # all before the first recount, whose checkpoint could write an undamaged copy of their page
 			damage(server, name + ".key")
+		for done, (name, (function, _)) in enumerate(USES.items(), 1):
 			function(js, name, name + ".key")
 			equal((name, js.state(name)["num_subjects"]), (name, OTHERS + 1))
 			becomes(lambda: recounts(server), done)  # the log may be behind the reply
