@@ -22,8 +22,11 @@ newest_index(const struct raft *g)
 	return (MAX(g->snapshot->at.index, s != NULL ? s->at.index : 0));
 }
 
-/* Keeps a snapshot until g->secured reaches it.  The oldest waiting snapshot is never replaced;
- * otherwise a g->secured that always lags a little would never reach one. */
+/*
+ * Makes a snapshot and keeps it until the log may be compacted up to `index` (g->secured).  The
+ * oldest waiting snapshot is never replaced; otherwise a limit that always lags a little would
+ * never reach one.
+ */
 static void
 postpone(struct raft *g, uint64_t index, struct str data)
 {
@@ -68,7 +71,8 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 	raft_touch(g);
 }
 
-/* `incomplete` is written first, so that a crash cannot leave the snapshot without the flag. */
+/* Installs the leader's snapshot.  The flag that natsd-js has yet to fetch its messages
+ * (`incomplete`) is written first, so that a crash cannot leave the snapshot without the flag. */
 void
 compaction_install_from_leader(struct raft *g, struct raft_snapshot *s)
 {

@@ -58,7 +58,7 @@ election_leader_lost(struct raft *g)
 	election_soon(g);
 }
 
-/* ---- asking ---- */
+/* ---- asking for votes ---- */
 
 bool
 raft_awaits_log(const struct raft *g)
@@ -66,7 +66,11 @@ raft_awaits_log(const struct raft *g)
 	return ((g->mode.successor || g->log_elsewhere) && g->log.last.index == 0);
 }
 
-/* Until its removal is committed, a server may be the only one whose log can win. */
+/*
+ * Whether our log qualifies us as a candidate: it reaches the required index (g->floor) and lists
+ * us as a member, or the members are not all known yet.  A server qualifies until its removal is
+ * committed, because no other log may be able to win.
+ */
 static bool
 log_can_win(const struct raft *g)
 {
@@ -120,8 +124,11 @@ voted(const struct raft *g, const struct raft_peer *p, uint64_t channel)
 	return (p->refutes ? SUPPORT_NONE : channel == CHANNEL_PRE_VOTE ? p->pre_vote : p->vote);
 }
 
-/* The size of a new meta group is a guess, so servers with empty logs may form a majority while
- * others already have a log.  They wait FOUNDING_MS to hear of such a log. */
+/*
+ * Whether a quorum has granted our pre-vote, so that the election may start.  The size of a new
+ * meta group is a guess, so servers with empty logs may form a majority while others already have a
+ * log.  They wait FOUNDING_MS to hear of such a log.
+ */
 static bool
 has_won_pre_vote(struct raft *g)
 {
@@ -162,7 +169,8 @@ election_start(struct raft *g)
 	ask(g, CHANNEL_VOTE, g->term);
 }
 
-/* A candidate stays one during the next pre-vote, so that late votes still elect it. */
+/* Starts or repeats a pre-vote.  A candidate keeps its role meanwhile, so that late votes still
+ * elect it. */
 void
 election_timeout(struct raft *g)
 {
@@ -200,8 +208,11 @@ raft_campaign(struct raft *g)
 	election_timeout(g);
 }
 
-/* A peer without a name has never sent a pulse, like a nats-server, so it is judged by its last
- * message in this group. */
+/*
+ * Whether the group has lost its leader and enough members run to elect another.  A peer that has
+ * never sent a keep-alive, such as a nats-server, has no name here and is judged by its last
+ * message in this group.
+ */
 bool
 raft_may_elect_another(const struct raft *g)
 {
@@ -213,7 +224,7 @@ raft_may_elect_another(const struct raft *g)
 	return (g->leader == 0 && g->leader_since != 0 && g->self->member && others > 0 && others + 1 >= raft_quorum(g));
 }
 
-/* ---- counting ---- */
+/* ---- counting votes ---- */
 
 static enum raft_support
 support_of(const struct raft *g, const struct wire_vote *v)
@@ -375,8 +386,8 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		v.flags = grant_pre_vote(g, &b) ? VOTE_PRE | VOTE_GRANTED : VOTE_PRE;
 	else if (grant_vote(g, &b))
 		v.flags = VOTE_GRANTED;
-	/* A vote for an empty log gives up ours: the pre-vote has shown that no member has
-	 * a log. */
+	/* By voting for a candidate with an empty log we agree to discard our own; `diverged` makes
+	 * natsd-js create the group anew. */
 	g->diverged = yields && v.flags == VOTE_GRANTED;
 	if (g->doubt || yields || (v.flags == 0 && g->log.last.index == 0))
 		v.flags |= VOTE_EMPTY;

@@ -157,8 +157,11 @@ entries_synced(struct raft *g)
 		g->log.durable++;
 }
 
-/* A non-member applies nothing under a nats-server leader: if the group grew from one server, the
- * log lacks the earlier state until the leader adds us. */
+/*
+ * Returns the last index that natsd-js may apply: committed, and durable here.  A non-member
+ * applies nothing under a nats-server leader: if the group grew from one server, the log lacks the
+ * earlier state until the leader adds us.
+ */
 uint64_t
 raft_applicable(const struct raft *g)
 {

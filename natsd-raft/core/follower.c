@@ -69,7 +69,8 @@ holds_other_entry(const struct raft *g, const struct wire_append *a)
 	return (e != NULL && e->term == a->term && !str_eq(raft_entry_items(e), a->items));
 }
 
-/* Whether our log now equals the leader's up to the end of this append. */
+/* Stores the append's entry if possible.  Returns whether our log now equals the leader's up to the
+ * end of this append. */
 static bool
 store(struct raft *g, const struct wire_append *a)
 {
@@ -95,7 +96,8 @@ store(struct raft *g, const struct wire_append *a)
 	return (true);
 }
 
-/* If our disk lags far behind, the append is dropped.  A catch-up then repeats it, with flow control. */
+/* Stores an append from the leader, or queues it for the disk.  If our disk lags far behind, a
+ * broadcast is dropped; a catch-up then repeats it, with flow control. */
 static void
 receive(struct raft *g, const struct raft_arrival *arrival)
 {
@@ -143,8 +145,11 @@ follower_end_catchup(struct raft *g)
 	snapshot_end_download(g);
 }
 
-/* A natsd leader (`native`) sends until we have its whole log; nats-server stops at the entry that
- * was its last when we asked. */
+/*
+ * Whether the leader is still sending the missed entries that we asked for; may repeat a request
+ * for snapshot chunks.  A natsd leader (`native`) sends until we have its whole log; nats-server
+ * stops at the entry that was its last when we asked.
+ */
 static bool
 catchup_is_running(struct raft *g, struct raft_peer *leader, bool native)
 {
@@ -219,7 +224,8 @@ take_catchup(struct raft *g, uint64_t token, const struct wire_append *a, struct
 		g->catchup.target = 0;
 }
 
-/* For when natsd-js is not applying entries: only the leader's snapshot can shorten the log. */
+/* Asks the leader for its snapshot, at most once per ASK_AGAIN_MS.  Nothing else can shorten the
+ * log while natsd-js is not applying entries. */
 static void
 ask_snapshot(struct raft *g, struct str to)
 {
@@ -265,8 +271,8 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 		g->election.abstains_until = 0;
 		FOR_PEERS(p, g)
 			p->refutes = false;
-		/* This precedes any catch-up request, so the leader's answer arrives before a
-		 * snapshot. */
+		/* Let the new leader check that its log continues ours.  We ask before any catch-up
+		 * request, so that the answer arrives before a snapshot. */
 		lineage_tell(g, leader);
 	}
 	/* Record the leader as our vote.  If we lose the log, that tells whose entries we had, and
@@ -347,7 +353,8 @@ take_broadcast(struct raft *g, const struct wire_append *a, struct str reply, bo
 		return;
 	}
 	follower_end_catchup(g);
-	/* nats-server sends no SIGNAL_VOUCH, so having caught up must suffice. */
+	/* A natsd leader tells us when we have recovered all lost entries.  A nats-server does not,
+	 * so having caught up must suffice. */
 	if (g->doubt && !native)
 		follower_end_doubt(g);
 	end_doubt_if_refilled(g, leader);
@@ -365,7 +372,7 @@ follower_take(struct raft *g, const struct raft_arrival *arrival)
 		take_broadcast(g, &arrival->append, arrival->reply, arrival->native);
 }
 
-/* ---- signals of the leader ---- */
+/* ---- natsd-only messages from the leader ---- */
 
 void
 follower_wake(struct raft *g)
@@ -385,7 +392,9 @@ fall_asleep(struct raft *g, uint64_t last)
 	if (g->log.last.term != g->term || g->log.last.index != last || g->doubt)
 		return;
 	g->commit = last;
-	compaction_secure(g, last); /* a group sleeps only when all members have `last` */
+	/* The log may be compacted: the leader stops its heartbeats only when all members have
+	 * `last`. */
+	compaction_secure(g, last);
 	state_write_commit(g);
 	wheel_stop(g->host->timers, &g->timer);
 	g->asleep = true;

@@ -14,11 +14,14 @@
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define NONCE_BITS 24 /* random low bits of a candidate's token; the identity is above them */
-/* This bit is set in every identity; a token without an identity never reaches it. */
+/* Random low bits of the number in a vote request's reply subject; the meta group's identity is
+ * above them. */
+#define NONCE_BITS 24
+/* Set in every meta group's identity, so that a voter can tell whether the number in a vote
+ * request's reply subject contains an identity. */
 #define IDENTITY_MARK (UINT64_C(1) << (63 - NONCE_BITS))
-/* Least time between announcements of our identity, and between reports of another meta group that
- * its entries trigger. */
+/* Least time between two announcements of our meta group's identity.  It also limits how often
+ * entries from a separately founded meta group are reported to natsd-js. */
 #define REPEAT_MS 500
 /* How long a server waits for a leader of its own before it joins another meta group. */
 #define OWN_LEADER_MS (2 * HEARTBEAT_MS)
@@ -131,7 +134,7 @@ history_take_announcement(struct raft *g, const struct raft_message *m)
 		g->host->env->foreign(g->host->ctx, g, 0, &c);
 }
 
-/* ---- ballots ---- */
+/* ---- vote requests ---- */
 
 uint64_t
 history_ballot_token(const struct raft *g)
@@ -150,9 +153,9 @@ is_member(const struct raft *g, uint64_t id)
 }
 
 /*
- * Whether a vote request is from our own meta group.  If an identity is missing, a non-member's
- * request is ignored while we have a leader, or each election in one group would depose the leader
- * of the other.
+ * Whether to process a vote request, which may come from a separately founded meta group.  The
+ * groups' random identities decide.  If one is unknown, a non-member's request is ignored while we
+ * have a leader, or each election in one group would depose the leader of the other.
  */
 bool
 history_admits_ballot(const struct raft *g, const struct wire_ballot *b, struct str reply)

@@ -15,7 +15,7 @@ host_scratch(struct raft_host *h, size_t n)
 	return (wr_of(must_have(buf_room(&h->scratch, n)), n));
 }
 
-/* SplitMix64. */
+/* Returns a pseudo-random number (SplitMix64) below 2^48 that is not 0. */
 uint64_t
 host_token(struct raft_host *h)
 {

@@ -323,7 +323,9 @@ leader_flush(struct raft *g)
 	/* A new entry would wait for the sync in progress, so it may as well grow until then. */
 	if ((g->log.durable == g->log.last.index && g->backlog.count == 0) || g->lead.successor != 0)
 		close_batch(g);
-	if (g->host->disk_failed && g->lead.successor != 0) /* only the followers can still commit the backlog */
+	/* Our disk has failed and we are handing over: send the waiting entries, which the
+	 * followers can still commit. */
+	if (g->host->disk_failed && g->lead.successor != 0)
 		leader_seal(g);
 	if (g->mode.open) {
 		admit_newcomers(g);
@@ -403,8 +405,11 @@ leader_ack(struct raft *g, uint64_t token, const struct raft_message *m)
 
 /* ---- once a second ---- */
 
-/* A recently heard peer counts as much as it does for a commit, because a leader that cannot commit
- * must step down. */
+/*
+ * How a peer counts in the leader's check that it still reaches a quorum.  The peer must have been
+ * heard within QUORUM_MS, unless the leader is newer than that.  A peer that may have lost data is
+ * discounted as for commits, because a leader that cannot commit must step down.
+ */
 static enum raft_support
 is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {

@@ -22,7 +22,8 @@ lineage_extend(struct raft *g, struct wire_lineage *l)
 	l->terms[l->count++] = (struct wire_term_start){ g->term_start, (uint32_t)host_token(g->host) | 1 };
 }
 
-/* The nonce of the term that contains `index`; 0: the list does not reach back that far. */
+/* Returns the random number drawn by the leader of the term that contains `index`; 0: the list does
+ * not reach back that far. */
 static uint32_t
 nonce_in(const struct wire_lineage *l, uint64_t index)
 {
@@ -32,7 +33,8 @@ nonce_in(const struct wire_lineage *l, uint64_t index)
 	return (0);
 }
 
-/* Like nonce_in(), but falls back on the older lists of terms in the log and its snapshot. */
+/* Returns the random number drawn by the leader of the term that contains `index`; 0: unknown.
+ * Looks in the current list of recent terms, then in the list as it was at `index`. */
 static uint32_t
 nonce_at(const struct raft *g, uint64_t index)
 {

@@ -257,7 +257,8 @@ members_announce(struct raft *g, const struct wire_members *m)
 	leader_append(g, &(struct wire_item){ ITEM_MEMBERS, wire_members_encode(bytes, m) });
 }
 
-/* A term's first entry lists the members, so no change begins before that is committed. */
+/* Returns why the membership cannot be changed now, or NULL.  A term's first entry lists the
+ * members, so no change begins before that is committed. */
 static const char *
 change_refusal(const struct raft *g)
 {
@@ -346,7 +347,8 @@ raft_rescue(struct raft *g, uint32_t quorum)
 	return (NULL);
 }
 
-/* Nothing is written: the first entry of the next leader lists the remaining members. */
+/* Removes the members in `gone` from a group that has no leader.  Returns NULL, or why it is
+ * refused.  Nothing is written: the first entry of the next leader lists the remaining members. */
 const char *
 raft_evict(struct raft *g, const struct wire_members *gone, bool heir)
 {

@@ -1,9 +1,10 @@
 /*
- * The pulse between two natsd servers, which stands in for the heartbeats of all their idle groups
- * and detects a dead leader quickly.
+ * The *pulse*, a periodic keep-alive between two natsd servers.  It stands in for the heartbeats of
+ * all their idle groups and detects a dead leader quickly.
  *
- * Every signal carries a serial number.  As long as none is missing, the other server has neither
- * restarted nor resigned from a group unnoticed.  A gap wakes all groups shared with it.
+ * Pulses and the other natsd-only messages (struct wire_signal) carry a serial number.  As long as
+ * none is missing, the other server has neither restarted nor resigned from a group unnoticed.
+ * After a gap, all groups shared with that server resume their heartbeats.
  */
 #include "config.h"
 
@@ -12,8 +13,11 @@
 
 #define NO_GROUP STR("~") /* no group has this name */
 #define PULSE_MS 200
-/* Pulse periods of silence that a restarting server asks the others to tolerate.  Each server
- * counts the pulses that it sends, not time, so that its own stall makes no other look dead. */
+/*
+ * Keep-alive periods (PULSE_MS) of silence that a restarting server asks the others to tolerate.
+ * Each server counts the keep-alives that it sends, not time, so that its own stall makes no other
+ * look dead.
+ */
 #define PATIENCE_RESTART 25u
 
 struct raft_remote *
@@ -93,8 +97,11 @@ send_pulse(struct raft_host *h, struct raft_remote *r)
 	send_signal(h, r, NO_GROUP, &pulse);
 }
 
-/* Wakes the groups shared with a server that went down or came up, whose signals were lost, or
- * whose disk has filled or has room again. */
+/*
+ * Alerts the groups shared with server `r`: they resume their heartbeats or start an election.
+ * Called when `r` went down or came up, messages from it were lost, or its disk has filled or has
+ * room again.
+ */
 static void
 alert_groups(struct raft_host *h, const struct raft_remote *r)
 {
@@ -115,7 +122,8 @@ alert_groups(struct raft_host *h, const struct raft_remote *r)
 	}
 }
 
-/* A nats-server that is placed into a group stays silent until it receives a heartbeat. */
+/* Resumes the heartbeats of all idle groups that we lead, because a nats-server that is placed into
+ * a group stays silent until it receives one. */
 static void
 wake_leaders(struct raft_host *h)
 {
@@ -133,7 +141,9 @@ remote_pulse(struct raft_host *h)
 	bool mixed = false;
 
 	h->pulse_at = h->now + PULSE_MS;
-	if (h->patience > PATIENCE) /* our front pauses, so no pulse can arrive */
+	/* During a pause that we announced, no keep-alive can arrive, so only the pause is counted
+	 * down. */
+	if (h->patience > PATIENCE)
 		h->patience--;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {
 		send_pulse(h, r);
@@ -158,8 +168,8 @@ raft_host_announce_absence(struct raft_host *h, bool returning)
 		send_pulse(h, r);
 }
 
-/* Counts any message as a sign that the server runs, because on a congested route its pulses queue
- * behind entries. */
+/* Counts any message as a sign that the server runs, because on a congested route its keep-alives
+ * queue behind entries. */
 void
 remote_heard(struct raft_host *h, struct raft_remote *r)
 {

@@ -40,13 +40,14 @@ struct raft_message {
 
 enum { RAFT_RECORD_STATE = 1, RAFT_RECORD_ENTRY = 2, RAFT_RECORD_SNAPSHOT = 3 };
 
-/* Only changed() may call back into the core. */
+/* The callbacks through which the Raft code sends, writes and reports.  Only changed() may call
+ * raft_*() functions. */
 struct raft_env {
 	void (*send)(void *ctx, const struct raft_message *);
 	/* write - queues a record; returns its position, in bytes.  Records become durable in
 	 * order.  0: the record need not be waited for. */
 	uint64_t (*write)(void *ctx, struct raft *, uint16_t type, struct str record);
-	/* changed - from raft_flush(), for each group that had an input. */
+	/* changed - called by raft_flush() for each group whose state may have changed. */
 	void (*changed)(void *ctx, struct raft *);
 	/* read - the result of raft_read(). */
 	void (*read)(void *ctx, struct raft *, uint64_t token, uint64_t index);
@@ -62,26 +63,30 @@ struct raft_host {
 	void *ctx;
 	uint64_t id;
 	struct str name;
-	uint32_t account; /* for signals between natsd servers; the meta group's account */
+	/* The NATS account that carries natsd's own additions to the Raft messages (struct
+	 * wire_signal), such as keep-alives.  It is the account of the meta group. */
+	uint32_t account;
 	struct raft *open_group; /* the meta group; NULL until it is started */
 	bool mixed;	  /* some server is down or not natsd */
 	uint64_t random;
 	int64_t now; /* all times are milliseconds above 0; the caller keeps it up to date */
 	/* Bytes that the log can still write on a full disk; the caller keeps it up to date. */
 	uint64_t reserve_bytes;
-	bool reserve_grows; /* the caller is enlarging the reserve for the logs and backlogs */
+	/* The space set aside for writing on a full disk is about to grow, so large entries wait
+	 * for it. */
+	bool reserve_grows;
 	/* `now` on the server's clock (server_clock.h), in ns; the caller keeps it up to date. */
 	int64_t clock;
 	int64_t pulse_at;
-	/* How many pulse periods of our silence the other servers are asked to tolerate.  0: this
-	 * server is shutting down. */
+	/* How many keep-alive periods of our silence the other servers are asked to tolerate.  0:
+	 * this server is shutting down. */
 	unsigned patience;
 	struct wheel *timers;
 	struct id_table groups;	 /* the started groups, by raft_key() */
-	struct id_table remotes; /* by server id */
+	struct id_table remotes; /* the other servers (struct raft_remote), by server id */
 	TAILQ_HEAD(, raft) touched, unsynced, backlogged;
 	uint64_t written, synced; /* byte positions of the last queued and last durable record */
-	bool disk_failed; /* no sync is expected; the caller keeps it up to date */
+	bool disk_failed; /* writes to the log fail or hang; the caller keeps it up to date */
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes, backlog_bytes; /* totals over all groups */
@@ -104,20 +109,26 @@ struct raft_shortage { /* why a leader has no room for new messages */
 
 struct raft_remote { /* another server, shared by all groups that know it */
 	uint64_t id;
-	uint64_t sent, received; /* serial numbers of the last signals to and from the server */
+	/* Serial numbers of the last natsd-only messages (struct wire_signal) to and from the
+	 * server. */
+	uint64_t sent, received;
 	int64_t heard;
-	/* Pulse periods until the server counts as down; 0: it is down, or is not natsd. */
+	/* Keep-alive periods left until the server counts as down; 0: it is down, or is not
+	 * natsd. */
 	unsigned patience;
-	/* Set by the caller in tests: the server counts as running however late its pulse is. */
+	/* Set by the caller in tests: the server counts as running however late its keep-alive
+	 * is. */
 	bool vouched;
-	bool said_full;	   /* the server's last signal was SIGNAL_FULL */
-	bool is_full;	   /* the server's disk was full at its last pulse */
+	/* The server has just reported a full disk; copied to is_full at its next keep-alive. */
+	bool said_full;
+	bool is_full;	   /* the server reported a full disk with its last keep-alive */
 	unsigned references;
 	struct { /* by how much our clock is ahead of that server's, in ns */
-		int64_t least, most; /* bounds derived from the last pulse */
+		/* Lower and upper bound of the clock offset, from the last keep-alive. */
+		int64_t least, most;
 		int64_t estimate;
 	} offset;
-	char name[256]; /* the server's name; empty until its first pulse arrives */
+	char name[256]; /* the server's name; empty until its first keep-alive arrives */
 };
 
 enum raft_support { SUPPORT_NONE, SUPPORT_DOUBTFUL, SUPPORT_FULL };
@@ -132,18 +143,20 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	/* The peer has committed an entry that we lack, so we do not count its vote. */
 	bool refutes;
 
-	/* Kept by the leader, for its term. */
+	/* Only the leader uses the following fields, which describe the peer in the current
+	 * term. */
 	bool doubt;
 	enum raft_resource lacks; /* the resource of which the peer's log uses too much */
 	uint64_t match; /* the peer's log durably equals ours up to this index */
-	/* Like `match`, but 0 while the peer has yet to fetch the messages that its snapshot
-	 * covers. */
+	/* The index up to which the peer has acknowledged the log and holds all messages; 0 while
+	 * it has yet to fetch the messages that its snapshot covers. */
 	uint64_t complete;
 	uint64_t goal;	/* the peer has caught up once `match` reaches this index */
 	uint64_t round; /* the latest heartbeat round that the peer answered */
 	uint64_t vouch_round;
 	uint64_t refused;   /* the last index for which the peer had no disk space; 0: none */
-	int64_t refused_at; /* when it first refused that index */
+	/* When the peer first reported that it has no disk space for the entry at `refused`. */
+	int64_t refused_at;
 	struct raft_feed *feed; /* the catch-up that we are sending to the peer; NULL: none */
 };
 
@@ -152,7 +165,8 @@ struct raft_entry {
 	uint64_t position; /* the entry is durable once host->synced reaches this */
 	uint32_t size;
 	bool control;
-	uint8_t bytes[]; /* as broadcast: head, items, one zero */
+	/* The entry as it is sent to followers: append header, items, and a final zero byte. */
+	uint8_t bytes[];
 };
 
 struct raft_snapshot {
@@ -161,7 +175,7 @@ struct raft_snapshot {
 	unsigned references;
 	struct str members, data; /* both point into bytes[] */
 	size_t size;
-	uint8_t bytes[]; /* as stored, and as sent in chunks */
+	uint8_t bytes[]; /* the encoded snapshot, as written to disk and sent to followers */
 };
 
 struct raft_log {
@@ -174,9 +188,14 @@ struct raft_log {
 };
 
 struct raft_commit_notice { /* what a leader tells its followers of the commit index */
-	uint64_t shown, sent; /* the commit index for the next append, and in the last one */
+	/* The commit index to put into the next append, and the one sent in the last. */
+	uint64_t shown, sent;
 	uint64_t awaited;     /* commits up to this index are announced at once */
-	size_t bytes; /* counts unawaited proposals; at COMMIT_NOTICE_DELAY_BYTES one is treated as awaited */
+	/*
+	 * Bytes proposed with raft_propose_unawaited(), whose commits may be announced late.  At
+	 * COMMIT_NOTICE_DELAY_BYTES it is reset, and that proposal's commit is announced at once.
+	 */
+	size_t bytes;
 	int64_t next_at;      /* commits beyond `awaited` are not announced before this time */
 };
 
@@ -198,7 +217,8 @@ struct raft_mode {
 struct raft_history { /* tells separately founded meta groups apart; see history.c */
 	uint64_t id;	    /* the group's random identity as of the last entry; 0: none */
 	uint64_t vacant_at; /* an applied index at which no stream was assigned */
-	uint64_t leader_id; /* the identity in the leader's last broadcast */
+	/* The meta group's random identity according to the leader's last broadcast; 0: none. */
+	uint64_t leader_id;
 	bool leader_has_assets;
 	bool abandoned; /* the log assigns no stream, and is given up to join another meta group */
 	int64_t announced, reported;
@@ -215,26 +235,31 @@ struct raft {
 	bool started, touched, unsynced;
 	struct raft_mode mode;
 
-	/* Persistent. */
-	uint64_t term, vote; /* the vote goes to the term's leader as soon as we follow one */
-	uint64_t commit; /* saved lazily */
+	/* The following fields are stored on disk and survive a restart. */
+	/* The current term, and the server we voted for (0: none).  Following a leader counts as a
+	 * vote for it. */
+	uint64_t term, vote;
+	uint64_t commit; /* the commit index; the stored value may lag */
 	bool doubt;	 /* we may have lost something that we acknowledged */
-	bool term_unsure; /* with `doubt`: a term or a vote may have been lost too */
-	/* With `doubt`: a committed index that our log must reach before we campaign. */
+	bool term_unsure; /* besides log entries (`doubt`), a term or a vote may have been lost */
+	/* After a possible loss of entries: a committed index that our log must reach before we
+	 * campaign; 0: none. */
 	uint64_t floor;
-	bool suspended;	 /* we were leading at an orderly stop */
+	/* We were the leader at an orderly restart, and may resume the same term. */
+	bool suspended;
 	/* The snapshot came from a leader, and natsd-js may not yet have fetched the messages that
 	 * it covers. */
 	bool incomplete;
-	struct raft_snapshot *snapshot; /* in a new group: index 0 and the first members */
+	/* The latest snapshot; in a new group it has index 0 and holds only the initial members. */
+	struct raft_snapshot *snapshot;
 	struct raft_log log;
 	uint64_t written, saved_commit;
 
 	/* The index up to which enough members keep every message, so that logs may be compacted
 	 * (compaction.c).  At most the leader's commit index. */
 	uint64_t secured;
-	/* The oldest and the newest snapshot from natsd-js that wait for `secured` to
-	 * reach them. */
+	/* The oldest and the newest snapshot from natsd-js that cannot replace their entries yet,
+	 * because too few members have stored the messages.  NULL: none. */
 	struct raft_snapshot *postponed[2];
 
 	/* Membership as of the last entry. */
@@ -248,13 +273,16 @@ struct raft {
 	struct {
 		/* The term whose leader has confirmed that its log continues ours; 0: none. */
 		uint64_t term;
-		uint64_t snapshot; /* index of the last snapshot received after that confirmation */
+		/* Index of the last snapshot from a leader that had confirmed that its log
+		 * continues ours; 0: none. */
+		uint64_t snapshot;
 	} kinship;
 
 	enum raft_role role;
 	uint64_t leader;
 	bool asleep;
-	/* We told the leader that our log is too large, and must wake it when that ends. */
+	/* We told the leader that our log is too large, and must notify it once the log has
+	 * shrunk. */
 	bool said_overfull;
 	/* The shortage for which this follower has ignored entries since natsd-js last made a
 	 * snapshot. */
@@ -262,7 +290,9 @@ struct raft {
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* meta group only: another server has shown that it has a log */
 	int64_t leader_since; /* when the latest leader became known here; 0: none yet */
-	uint64_t term_start; /* the leader's first index, or its last when we first heard it */
+	/* On the leader, the index of its term's first entry; on a follower, the leader's last
+	 * index when we began to follow it. */
+	uint64_t term_start;
 	/* The commit index in the leader's last broadcast, even if we ignored its entry. */
 	uint64_t leader_commit;
 	int64_t leader_commit_at; /* when leader_commit last changed */
@@ -279,9 +309,12 @@ struct raft {
 		int64_t abstains_until; /* no campaign before this time; see blockage.c */
 	} election;
 
-	struct { /* used while entries may have been lost, but term and vote are intact */
+	/* Recovery state of a member that may have lost log entries, but not its term and vote. */
+	struct {
 		uint64_t term, leader; /* term and leader of the newest entries that may be lost */
-		uint64_t token;	       /* random; matches a SIGNAL_END to this process's request */
+		/* Random value sent when we ask where the leader's log ends, so that a reply to an
+		 * earlier process is ignored. */
+		uint64_t token;
 		/* The end of the leader's log; once we hold it, the loss is repaired.  Index 0: not
 		 * known. */
 		struct wire_point end;
@@ -297,7 +330,8 @@ struct raft {
 	struct { /* entries that wait for the disk before they join the log; see backlog.c */
 		STAILQ_HEAD(, raft_waiting) entries;
 		size_t count;
-		TAILQ_ENTRY(raft) link; /* in the host's `backlogged`, unless count is 0 */
+		/* Links the groups that have entries waiting for the disk (host->backlogged). */
+		TAILQ_ENTRY(raft) link;
 	} backlog;
 
 	struct {
@@ -311,7 +345,8 @@ struct raft {
 		struct raft_commit_notice commit;
 		int64_t synced_at;
 		struct raft_shortage shortage; /* why the logs have no room for new messages */
-		int64_t congested_at;		/* when the shortage began; 0: there is none */
+		/* Since when the logs have had no room for new messages; 0: they have room. */
+		int64_t congested_at;
 		/* A follower has asked for a snapshot, and ours is older than the commit index. */
 		bool snapshot_wanted;
 		uint64_t successor;
@@ -324,7 +359,7 @@ struct raft {
 
 /* ---- the server ---- */
 
-/* raft_host_new - the server's name stays the caller's. */
+/* raft_host_new - creates the state that all groups of a server share.  `name` is not copied. */
 struct raft_host *raft_host_new(const struct raft_env *, void *ctx, struct str name, uint64_t seed,
     int64_t now);
 void raft_host_free(struct raft_host *); /* free its groups first */
@@ -348,16 +383,20 @@ void raft_free(struct raft *); /* sends and writes nothing; NULL is fine */
 /* raft_awaits_log - whether our log is empty although another server is known to have one. */
 bool raft_awaits_log(const struct raft *);
 
-/* raft_create - an empty log.  doubt: the group may have existed on this server before. */
+/* raft_create - gives the group an empty log.  doubt: the group may have existed on this server
+ * before, so acknowledged entries may have been lost. */
 void raft_create(struct raft *, const struct wire_members *, bool doubt);
 
 /*
- * raft_restore - replays a record.  -1: it is malformed or does not fit; nothing changed.
- * raft_restore_state - the same for a state record.  For a log that has a gap, it takes only term and vote.
- * raft_distrust - records were lost: the member is in doubt, also of its term and vote.
- * raft_doubt - the same after the replay, also for a running group, which stops leading.  It is recorded.
- * raft_forget - drops all but term and vote, which stay trusted; raft_create() has to follow.
- * raft_save - writes records that replace all earlier ones.
+ * raft_restore - replays a stored record.  -1: it is malformed or does not fit the log; nothing
+ * changed.
+ * raft_restore_state - the same for a RAFT_RECORD_STATE.  With has_gap (earlier records are
+ * missing), it takes only term and vote.
+ * raft_distrust - marks the group as having possibly lost entries, its term and its vote.
+ * raft_doubt - like raft_distrust(), but after the replay: also writes the mark to disk, and a
+ * leader steps down.
+ * raft_forget - drops all but term and vote; raft_create() has to follow.
+ * raft_save - writes the group's whole state, as records that replace all earlier ones.
  */
 int raft_restore(struct raft *, uint16_t type, struct str record);
 int raft_restore_state(struct raft *, struct str record, bool has_gap);
@@ -368,8 +407,8 @@ void raft_save(struct raft *);
 
 /*
  * raft_suspend - the last call before an orderly restart, after which a leader keeps its term.
- * raft_interrupted - after restoring, unless nothing has run since raft_suspend().  A leader may
- *	then have sent entries that it did not store, and needs a new term.
+ * raft_interrupted - call it after restoring if the last process did not end with raft_suspend().
+ * A leader may then have sent entries that it did not store, and needs a new term.
  * raft_stop - hands leadership over and stops taking part.
  */
 void raft_suspend(struct raft *);
@@ -381,8 +420,11 @@ void raft_touch(struct raft *); /* the next raft_flush() calls changed() for the
 
 /* ---- requests; those that return text return NULL, or why they were refused ---- */
 
-/* raft_propose - returns the index that the item will have, or 0.  After one refusal every later
- * proposal of that term is refused too.  Followers may hear of an unawaited item's commit up to 40 ms later. */
+/*
+ * raft_propose - returns the index that the item will have, or 0.  After one refusal every later
+ * proposal of that term is refused too.
+ * raft_propose_unawaited - the same, but followers may learn of the commit up to 40 ms later.
+ */
 uint64_t raft_propose(struct raft *, const struct wire_item *);
 uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
 /* raft_last_accepted - the log's last index, once all accepted proposals have become entries. */
@@ -411,8 +453,11 @@ void raft_campaign(struct raft *);
 void raft_transfer(struct raft *, uint64_t preferred);
 void raft_resign(struct raft *); /* hands leadership over without waiting for commits */
 
-/* raft_compact - data is the durable state at a committed index.  The log up to it is dropped as soon as no member
- * can lose a needed copy of a message by that snapshot; compaction.c has the rule. */
+/*
+ * raft_compact - takes a snapshot: `data` is natsd-js's durable state at the committed `index`.
+ * The entries up to there are dropped once enough members have stored their messages
+ * (compaction.c).
+ */
 void raft_compact(struct raft *, uint64_t index, struct str data);
 
 /* raft_note_no_streams - notes that the meta group assigns no stream at this applied index.  Unless later

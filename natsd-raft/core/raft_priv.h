@@ -12,9 +12,10 @@
 #define ELECTION_MS 4000
 #define ELECTION_JITTER_MS 5000
 #define RECENT_MS 3000 /* a peer heard within this time is taken to be running */
-#define EXCUSED_MS 5000 /* replaces RECENT_MS while a server has announced a pause */
+/* How long a silent peer is taken to be running after it or this server has announced a pause. */
+#define EXCUSED_MS 5000
 #define QUORUM_MS 8000
-#define PATIENCE 5u /* pulse periods, after which a silent server counts as down */
+#define PATIENCE 5u /* keep-alive periods (PULSE_MS) after which a silent server counts as down */
 #define STALL_MS 2000 /* a catch-up without progress for this long has stalled */
 #define QUARANTINE_MS 300000 /* time before a removed server may rejoin the meta group */
 
@@ -22,8 +23,11 @@
 #define LOG_BYTES_LEAD ((size_t)512 << 20) /* above this a leader steps down */
 #define LOG_BYTES_MAX ((size_t)1 << 30)	   /* above this a follower stops storing */
 
-/* The token in an append's reply subject has the heartbeat round in its low bits.  The high bits
- * say how far `secured`, the limit for compaction, lags the commit index. */
+/*
+ * The number that ends an append's reply subject has two parts.  The low ROUND_BITS count the
+ * leader's heartbeat rounds.  The high bits say how many entries before the commit index the
+ * followers must keep when they compact.
+ */
 #define ROUND_BITS 50
 #define LAG_UNKNOWN (UINT64_MAX >> ROUND_BITS)
 
@@ -41,22 +45,30 @@ struct raft_feed {
 struct raft_arrival { /* an append on its way into the log */
 	enum wire_channel channel; /* APPEND or CATCHUP on a follower, PROPOSE on the leader */
 	bool native;		   /* APPEND: the sender is a natsd */
-	uint64_t token;		   /* CATCHUP: the token of our request */
+	/* For CHANNEL_CATCHUP: the id of our request for the missed entries. */
+	uint64_t token;
 	struct wire_append append;
 	struct str reply;
 };
 
 /* backlog.c */
-bool backlog_lets_pass(const struct raft *, const struct wire_append *); /* else it must be added */
+/* Whether the append may go into the log now; if not, queue it with backlog_add(). */
+bool backlog_lets_pass(const struct raft *, const struct wire_append *);
 void backlog_add(struct raft *, const struct raft_arrival *); /* copies the arrival */
-void backlog_release_first(struct raft *); /* into the log, without asking space.c */
+/* Passes the oldest waiting entry on to the log, without waiting for the disk. */
+void backlog_release_first(struct raft *);
 void backlog_discard(struct raft *);
-bool backlog_is_ready(const struct raft_host *); /* backlog_run() has work */
+/* Whether an entry that waits for the disk can now be written or refused. */
+bool backlog_is_ready(const struct raft_host *);
 void backlog_run(struct raft_host *);
 
 /* blockage.c */
-void blockage_refused(struct raft *, struct raft_peer *, uint64_t index); /* on SIGNAL_NO_ROOM */
-uint64_t blockage_last_kept(const struct raft *); /* the last index that a resigning leader keeps */
+/* Handles a follower's report that it has no disk space for the entry at `index`; the leader may
+ * step down. */
+void blockage_refused(struct raft *, struct raft_peer *, uint64_t index);
+/* Returns the last index that a resigning leader keeps: it drops its own uncommitted entries for
+ * which the majority has no disk space. */
+uint64_t blockage_last_kept(const struct raft *);
 
 /* host.c */
 uint64_t host_token(struct raft_host *); /* random, below 2^48 and not 0 */
@@ -72,7 +84,8 @@ struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
 /* pulse.c */
 struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
-bool remote_is_up(const struct raft_peer *); /* the peer is a natsd whose pulses arrive */
+/* Whether the peer is a natsd whose keep-alives arrive. */
+bool remote_is_up(const struct raft_peer *);
 /* Whether the peer may stay silent for longer than usual: it or this server has announced a pause,
  * or a test says that it runs.  False for NULL. */
 bool remote_is_excused(const struct raft *, const struct raft_peer *);
@@ -89,7 +102,9 @@ struct raft_entry *entries_copy(const struct wire_append *);
 void entries_append(struct raft *, struct raft_entry *); /* takes ownership; in memory only */
 void entries_store(struct raft *, struct raft_entry *);	 /* entries_append(), and writes to disk */
 void entries_truncate(struct raft *, uint64_t last);
-void entries_trim(struct raft *); /* drops what neither the snapshot nor a catch-up needs */
+/* Frees the entries that the snapshot covers, except those still needed by a follower that is
+ * catching up. */
+void entries_trim(struct raft *);
 void entries_reset(struct raft *, struct wire_point);
 void entries_synced(struct raft *);
 
@@ -115,13 +130,17 @@ void members_free(struct raft *);
 
 /* history.c, for the meta group */
 uint64_t history_new_identity(struct raft *); /* returns a new random identity for the group */
-/* On the leader: gives the group an identity if it has none, once that is safe. */
+/* On the leader: gives the meta group a random identity if it has none, once all members have
+ * stored this term's first entry. */
 void history_review(struct raft *);
-/* Returns the append followed by our struct wire_credentials, in the host's scratch buffer. */
+/* Returns the append followed by the meta group's identity and members (struct wire_credentials),
+ * in the host's scratch buffer. */
 struct str history_add_credentials(struct raft *, struct str append);
-void history_announce(struct raft *); /* without a leader, periodically sends our identity */
+/* While the meta group has no leader, periodically broadcasts its identity and members. */
+void history_announce(struct raft *);
 void history_take_announcement(struct raft *, const struct raft_message *);
-/* Returns the token for the reply subject of a vote request; valid for any group. */
+/* Returns the number that ends the reply subject of our vote requests.  It identifies the pre-vote
+ * and, in the meta group, also carries the group's random identity. */
 uint64_t history_ballot_token(const struct raft *);
 bool history_admits_ballot(const struct raft *, const struct wire_ballot *, struct str reply);
 bool history_admits_append(struct raft *, const struct wire_append *);
@@ -129,7 +148,8 @@ bool history_admits_append(struct raft *, const struct wire_append *);
 /* lineage.c */
 /* Adds the term that this leader begins to the list of recent terms. */
 void lineage_extend(struct raft *, struct wire_lineage *);
-/* Sends a candidate or leader the nonce of the term at our commit index; the peer may be NULL. */
+/* Asks a candidate or leader to check that its log agrees with ours at our commit index.  The peer
+ * may be NULL. */
 void lineage_tell(struct raft *, const struct raft_peer *);
 void lineage_compare(struct raft *, const struct wire_signal *);
 
@@ -159,12 +179,14 @@ void leader_begin(struct raft *);
 void leader_end(struct raft *);
 /* Appends the item as an entry of its own. */
 void leader_append(struct raft *, const struct wire_item *);
-void leader_wake(struct raft *); /* ends the group's sleep and schedules a heartbeat */
+/* Schedules a heartbeat, also in an idle group that had stopped them. */
+void leader_wake(struct raft *);
 void leader_timeout(struct raft *);
 void leader_seal(struct raft *); /* all accepted proposals become entries at once */
-/* Broadcasts and stores an entry of `count` items, and takes it over. */
+/* Broadcasts an entry of `count` items and appends it to the log, which then owns it. */
 void leader_send(struct raft *, struct raft_entry *, uint16_t count);
-void leader_discard_proposals(struct raft *); /* those not yet in the log; the term must then end */
+/* Drops the accepted proposals that are not yet in the log; the leader must then step down. */
+void leader_discard_proposals(struct raft *);
 void leader_flush(struct raft *);
 void leader_ack(struct raft *, uint64_t token, const struct raft_message *);
 void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);
@@ -233,16 +255,18 @@ bool space_skips(struct raft *, const struct wire_append *);
 bool space_awaits_snapshot(const struct raft *);
 /* Whether the append's entry may be written now, after a sync, or not while the disk is so full. */
 enum space_rule space_admits(const struct raft *, const struct wire_append *);
-/* The unsynced bytes of all groups at which this group's entries begin to wait. */
+/* Returns the limit on the unsynced bytes of all groups, at which this group's new entries wait in
+ * memory.  UINT64_MAX: no limit. */
 uint64_t space_window(const struct raft *);
-/* The shortage that this follower reports, so that its leader does not rely on it for new
- * messages. */
+/* Returns the resource (disk, memory or none) that this follower reports as short, so that its
+ * leader does not rely on it for new messages. */
 enum raft_resource space_lacking(const struct raft *);
 /* Whether the disk has no room for new messages, however short the logs are. */
 bool space_is_full(const struct raft_host *);
 /* Whether the log uses more than half of its share of memory or disk space. */
 bool space_is_half_used(const struct raft *);
 void space_freed(struct raft *);  /* after a compaction: tells the leader that we have room */
-void space_review(struct raft *); /* on the leader: updates lead.shortage */
+/* On the leader: notes whether the logs lack memory or disk space for new messages. */
+void space_review(struct raft *);
 
 #endif

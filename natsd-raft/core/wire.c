@@ -215,7 +215,7 @@ wire_members_remove(struct wire_members *m, uint64_t id)
 			m->ids[i] = m->ids[--m->count];
 }
 
-/* A malformed lineage is read as an empty list. */
+/* Reads the list of recent terms with their first indexes.  A malformed list is read as empty. */
 static void
 rd_lineage(struct rd *in, struct wire_lineage *l)
 {
@@ -295,7 +295,7 @@ wire_credentials_encode(struct wr *out, const struct wire_credentials *c)
 	wr_bytes(out, members.p, members.n);
 }
 
-/* ---- signals ---- */
+/* ---- natsd-only messages (struct wire_signal) ---- */
 
 int
 wire_signal_decode(struct str bytes, struct wire_signal *s)

@@ -1,9 +1,9 @@
 /*
- * wire - the messages between the members of a group: nats-server's, and the signals that only
- * natsd servers exchange.  docs/internals/raft.md lists the subjects.
+ * wire - the messages between the members of a group: nats-server's, and the additional ones
+ * (called *signals*) that only natsd servers exchange.  docs/internals/raft.md lists the subjects.
  *
- * Integers are little endian.  Decoders return 0 or -1, borrow from their input and accept only
- * ids that are safe in a subject, and terms and indexes that cannot overflow.
+ * Integers are little endian.  Decoders return 0 or -1, borrow from their input and accept only ids
+ * that are safe in a subject, and terms and indexes that cannot overflow.
  */
 #ifndef RAFT_CORE_WIRE_H
 #define RAFT_CORE_WIRE_H
@@ -127,7 +127,7 @@ struct wire_members {
 	uint32_t size;
 	uint32_t count;
 	uint64_t ids[GROUP_PEERS_MAX];
-	/* nats-server and releases up to 1.1.0 ignore these. */
+	/* The remaining fields are an extension that nats-server and natsd up to 1.1.0 ignore. */
 	uint64_t history; /* the meta group's random identity (history.c); 0: none */
 	struct wire_lineage lineage;
 };
@@ -150,15 +150,18 @@ struct wire_credentials {
 int wire_credentials_decode(struct str, struct wire_credentials *);
 void wire_credentials_encode(struct wr *, const struct wire_credentials *);
 
-/* ---- signals; unknown types are ignored ---- */
+/* ---- signals: Raft messages that only natsd sends; unknown types are ignored ---- */
 
 #define WIRE_SIGNAL_HEAD 41u
 
 enum {
 	/*
-	 * The sender is alive.  value: pulse periods of silence until it counts as down; data: its
-	 * name; index: its clock, or 0; term: SERVER_CLOCK_MAX plus the most by which its clock is
-	 * ahead of the receiver's.
+	 * The periodic keep-alive between two servers.  Its fields in struct wire_signal:
+	 * value: keep-alive periods of silence after which the sender counts as down.
+	 * data: the sender's name.
+	 * index: the sender's clock in ns, or 0.
+	 * term: SERVER_CLOCK_MAX plus an upper bound on how far that clock is ahead of the
+	 * receiver's.
 	 */
 	SIGNAL_PULSE = 1,
 	/* From the leader: the log ends at `index` and is committed, so heartbeats stop. */
@@ -174,22 +177,32 @@ enum {
 	SIGNAL_CHUNK = 7,
 	/* A follower asks for the snapshot at `index`, from offset `value` on. */
 	SIGNAL_CHUNK_ASK = 8,
-	/* A follower asks where the leader's log ends.  value: a token, or its commit index. */
+	/* A follower asks where the leader's log ends.  `value`, which the reply echoes, is a
+	 * random request id or the follower's commit index. */
 	SIGNAL_END_ASK = 9,
 	SIGNAL_END = 10,      /* reply to END_ASK: the log ends at `index`; `value` is echoed */
-	/* From a follower or voter: `index` is its commit index, and `value` the nonce of that
-	 * entry's term (lineage.c), or 0. */
+	/*
+	 * A follower or voter asks the receiver to check that their logs have not diverged.
+	 * `index` is its commit index, and `value` the random number drawn by the leader of that
+	 * entry's term, or 0.
+	 */
 	SIGNAL_LINEAGE = 11,
-	SIGNAL_FORKED = 12, /* reply to LINEAGE: the leader's nonce differs, so the logs diverged */
-	SIGNAL_SAME_LINEAGE = 13,      /* reply to LINEAGE: the meta leader has the same nonce */
-	SIGNAL_FULL = 14,     /* before each pulse, while the sender's disk has no room for new messages */
+	/* Reply to SIGNAL_LINEAGE: the leader's log has diverged from the receiver's. */
+	SIGNAL_FORKED = 12,
+	/* Reply to SIGNAL_LINEAGE from the meta group's leader: its log agrees with the receiver's
+	 * up to `index`. */
+	SIGNAL_SAME_LINEAGE = 13,
+	/* Sent before each keep-alive while the sender's disk has no room for new messages. */
+	SIGNAL_FULL = 14,
 	SIGNAL_NO_ROOM = 15,  /* from a follower: its disk has no room for the entry at `index` */
 };
 
 struct wire_signal {
 	uint8_t type;
 	uint64_t from;
-	uint64_t serial; /* counts all signals from one server to another */
+	/* Rises by one with each such message to the same server, so a gap shows a loss or a
+	 * restart. */
+	uint64_t serial;
 	uint64_t term, index, value;
 	struct str data;
 };
@@ -206,7 +219,8 @@ enum wire_channel {
 	CHANNEL_PROPOSE,
 	CHANNEL_REMOVE,
 	CHANNEL_CREDENTIALS, /* natsd only: identity of a meta group without a leader */
-	/* $NRG.<class>.<server>.<group>.<token>; nats-server uses them only to reply to */
+	/* The following subjects address one server: $NRG.<class>.<server>.<group>.<token>.  A
+	 * nats-server sees them only as reply subjects. */
 	CHANNEL_ACK,
 	CHANNEL_VOTE,
 	CHANNEL_PRE_VOTE,
@@ -225,7 +239,7 @@ struct wire_subject {
 int wire_subject_decode(struct str, struct wire_subject *);
 struct str wire_subject_encode(char to[WIRE_SUBJECT_MAX], const struct wire_subject *);
 
-/* wire_reply_is - whether this reply subject is that channel of a natsd server. */
+/* wire_reply_is - whether `reply` is a reply subject in natsd's format, of the given kind. */
 bool wire_reply_is(struct str reply, enum wire_channel);
 
 #endif
