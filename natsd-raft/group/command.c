@@ -1,4 +1,4 @@
-/* The frames from natsd-js. */
+/* Executes the commands that natsd-js sends in GROUP frames. */
 #include "config.h"
 
 #include <inttypes.h>
@@ -101,8 +101,8 @@ doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_
 {
 	const struct raft *r = opened->raft;
 
-	/* A group without any log is marked already.  It may just have been deleted, so it proves
-	 * no damage. */
+	/* A group without a stored log is already marked as having possibly lost data.  It may just
+	 * have been deleted, so it does not prove that the journal is damaged. */
 	if (applied <= r->log.last.index || opened->in_memory || r->started || (r->doubt && r->term_unsure))
 		return;
 	log_error("Raft log has lost its end, groups will catch up from their peers: %s ends at %" PRIu64 ", and %" PRIu64
@@ -155,8 +155,8 @@ open_group(struct groups *gs, const struct frame_group *f)
 	doubt_if_shortened(gs, stored, f->index);
 	run(gs, g, &o);
 	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
-	/* Report before the log grows: natsd-js also compares its applied index with the
-	 * log's end. */
+	/* Send the status before new entries arrive: natsd-js compares its applied index with the
+	 * end of the log as it was restored. */
 	report_group(gs, g, false);
 }
 

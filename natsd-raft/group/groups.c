@@ -162,7 +162,8 @@ groups_apply_mode(const struct groups *gs, struct group *g)
 	raft_set_mode(g->raft, mode);
 }
 
-/* A stream or consumer that is offline in the new natsd-js must be led by another server. */
+/* Stops leading the groups that a restarted natsd-js has not reopened in time.  Their streams or
+ * consumers are offline here, so another server must lead them. */
 static void
 check_reopening(struct groups *gs)
 {
@@ -211,7 +212,8 @@ check_leaving(struct groups *gs)
 			groups_apply_mode(gs, g);
 }
 
-/* A server that cannot apply or store entries leaves the leading to others. */
+/* Makes this server give up leading while its disk fails or natsd-js has been down for JS_AWAY_MS,
+ * and lets it lead again afterwards. */
 static void
 check_fitness(struct groups *gs)
 {
@@ -328,9 +330,10 @@ groups_open(void *groups, struct err *e)
 }
 
 /*
- * A member of an in-memory group restarts without its log, and its vote then counts only for the
- * leader that it last followed.  So a leader that shuts down waits until it has followed its
- * successor.
+ * At a shutdown, hands over all leaderships; returns true while an election still needs this
+ * server.  A member of an in-memory group restarts without its log, and its vote then counts only
+ * for the leader that it last followed.  So a leader that shuts down waits until it has followed
+ * its successor.
  */
 bool
 groups_await_successors(void *groups)

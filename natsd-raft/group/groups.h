@@ -1,6 +1,7 @@
 /*
- * groups - the running groups: connects the core to the store, to natsd-front for messages and to
- * natsd-js for GROUP frames (common/message/group_frame.h).  The hub's thread.
+ * groups - the running Raft groups.  Connects the protocol code (core/) to the log on disk (log/),
+ * to natsd-front for network messages, and to natsd-js for GROUP frames
+ * (common/message/group_frame.h).  Used only on the hub thread.
  */
 #ifndef RAFT_GROUP_GROUPS_H
 #define RAFT_GROUP_GROUPS_H
@@ -26,8 +27,8 @@ struct group {
 		size_t sent;
 	} pieces;
 	struct buf state, items; /* a snapshot and a proposal that arrive in pieces */
-	/* A GROUP_READ that a quorum has confirmed and whose READ_OK is still to be sent; term 0:
-	 * none. */
+	/* The token and term of a linearizable read (GROUP_READ) that a quorum has confirmed, until
+	 * the reply is sent to natsd-js.  Term 0: none. */
 	uint64_t read_token, read_term;
 	struct {
 		uint64_t term;
@@ -58,17 +59,22 @@ struct groups { /* the caller zeroes it and sets `hub` */
 	struct raft_host *host;
 	struct raft_store *store; /* NULL: JetStream is not clustered */
 	char *server_name;
-	int vouched; /* descriptor from vouch_open(), or -1; the caller sets it */
+	/* Descriptor of the file in which a test lists the running servers, or -1; the caller sets
+	 * it. */
+	int vouched;
 	TAILQ_HEAD(, group) all, deferred;
 	struct id_table by_id;
-	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* bits: accounts with our reply subscription */
+	/* One bit per account, set once we have subscribed to Raft replies in that account. */
+	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1];
 	const struct hub_request *request; /* the message being handled, or NULL */
 	uint64_t serial; /* the highest frame serial from natsd-js, to drop repeats */
-	uint64_t window;		   /* committed bytes of a group that natsd-js may have unconsumed */
+	/* Limit, per group, on the bytes of committed entries sent to natsd-js and not yet
+	 * consumed. */
+	uint64_t window;
 	int64_t js_seen, statuses_at, contacts_at;
 	int64_t clock_base;
-	/* The latest time of becoming leader (monotonic ns) for which the front was asked to ping
-	 * its routes. */
+	/* The election time (monotonic ns) last sent to the front, which then pings its routes to
+	 * separate earlier requests from later ones.  Avoids asking twice. */
 	int64_t pinged;
 	uint64_t key_id; /* identifies the encryption key with which the store was opened */
 	int64_t disk_seen;    /* when the disk was last seen idle or making progress */
@@ -102,7 +108,8 @@ void groups_close(void *, struct hub *);
 /* groups.c */
 void groups_subscribe(struct groups *); /* tells a new front all subscriptions */
 void groups_message(struct groups *, const struct hub_request *);
-int groups_turn(struct groups *); /* as turn() of struct hub_role */
+/* Does the work of one turn of the event loop; returns the ms until the next is due. */
+int groups_turn(struct groups *);
 void groups_read_clock(struct groups *);
 void groups_listen(struct groups *, const struct group *, uint32_t account);
 void groups_unlisten(struct groups *, const struct group *);
@@ -116,10 +123,12 @@ void group_free(struct group *);
 /* report_frames.c */
 void report_ready(struct groups *);
 int report_frame(struct groups *, struct frame_group);
-void report_election(struct groups *, struct group *); /* before the new leader's first message */
+/* Records that this server has become leader; call it before the first message of the term. */
+void report_election(struct groups *, struct group *);
 void report_other_history(struct groups *, const struct group *, uint64_t leader, const struct wire_credentials *);
 void report_group(struct groups *, struct group *, bool status_due);
 void report_forget(struct groups *, struct group *);
-int64_t report_turn(struct groups *); /* returns when it is next due */
+/* Sends the periodic and deferred reports to natsd-js; returns when to call it again, in ms. */
+int64_t report_turn(struct groups *);
 
 #endif

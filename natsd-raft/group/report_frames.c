@@ -59,7 +59,7 @@ fail(struct groups *gs, struct group *g, const char *why)
 	groups_apply_mode(gs, g);
 }
 
-/* ---- STATUS ---- */
+/* ---- status reports to natsd-js ---- */
 
 static bool
 is_contradicted(const struct raft *r)
@@ -114,7 +114,8 @@ describe_peer(const struct raft *r, const struct raft_peer *p, bool progress)
 	return (peer);
 }
 
-/* Without progress, the fields that change with each entry are 0.  Returns a digest, never 0. */
+/* Encodes the group's status report for natsd-js, and returns a hash of it that is never 0.  If
+ * `progress` is false, the fields that change with each entry are encoded as 0. */
 static uint64_t
 encode_status(struct wr *out, const struct groups *gs, const struct group *g, bool progress)
 {
@@ -156,7 +157,7 @@ send_status(struct groups *gs, struct group *g, bool due)
 	    .term = g->raft->term, .index = (uint64_t)stored_of(g)->took_over_at, .data = { bytes, wr_len(&out) } });
 }
 
-/* ---- COMMITTED ---- */
+/* ---- committed entries for natsd-js ---- */
 
 /* Sends the next frame of an entry or a snapshot, whose bytes are `head` and then `body`. */
 static void
@@ -216,8 +217,8 @@ deliver(struct groups *gs, struct group *g)
 
 /*
  * Has the front ping its routes after we became leader at `time`.  natsd-js drops requests that a
- * route delivers before its PONG, since they may predate the election.  The PUB only carries
- * tail.pinged; its subject has no subscriber.
+ * route delivers before its PONG, since they may predate the election.  The request to the front is
+ * a field of a PUB frame whose subject has no subscriber.
  */
 static void
 ping_routes(struct groups *gs, int64_t time)
@@ -241,7 +242,9 @@ report_election(struct groups *gs, struct group *g)
 	g->led_term = g->raft->term;
 	hub_set_notice(gs->hub, now);
 	ping_routes(gs, stored_of(g)->took_over_at);
-	gs->contacts_at = 0; /* the first requests wait for CONTACTS, and need the other servers' clocks */
+	/* Report the other servers' last contact times and clock offsets at once: natsd-js needs
+	 * them for its first requests as leader. */
+	gs->contacts_at = 0;
 }
 
 /* Tells natsd-js of a separately founded meta group.  The report recurs with each heartbeat of that
@@ -259,14 +262,16 @@ report_other_history(struct groups *gs, const struct group *g, uint64_t leader, 
 		    .term = c->has_assets ? 1 : 0, .data = { ids, wr_len(&out) } });
 }
 
-/* A new term is reported before its entries; a leader's resignation after those it committed. */
+/* Sends natsd-js the group's status, newly committed entries and confirmed read.  A new term is
+ * reported before its entries, and a leader's resignation after the entries that it committed. */
 void
 report_group(struct groups *gs, struct group *g, bool status_due)
 {
 	/* A leaving server that has handed the group over must not campaign again. */
 	if (gs->leaving != LEAVING_NO && g->raft->role != RAFT_LEADER && !g->raft->mode.observer)
 		groups_apply_mode(gs, g);
-	if (g->raft->role == RAFT_LEADER) /* there may have been no front at the election */
+	/* Try again, since the front may have been down at the election. */
+	if (g->raft->role == RAFT_LEADER)
 		ping_routes(gs, stored_of(g)->took_over_at);
 	if (has_room(gs)) {
 		if (g->reported.all == 0 || g->reported.term != g->raft->term)

@@ -1,9 +1,11 @@
 /*
- * vouch - lets a test tell a slow server from a dead one, which no time limit can on an overloaded machine.
+ * vouch - lets a test tell a slow server from a dead one, which no time limit can on an overloaded
+ * machine.
  *
- * NATSD_TEST_VOUCHED names a file that lists the servers to which the test has done no harm, each with a newline before
- * and after its name.  While this server and another are both listed, silence does not make the other count as down.
- * Without the variable nothing is read.  The hub's thread.
+ * NATSD_TEST_VOUCHED names a file that lists the servers to which the test has done no harm, each
+ * with a newline before and after its name.  While this server and another are both listed, silence
+ * does not make the other count as down.  Without the variable nothing is read.  Used only on the
+ * hub thread.
  */
 #ifndef RAFT_GROUP_VOUCH_H
 #define RAFT_GROUP_VOUCH_H
@@ -14,7 +16,8 @@
  * descriptor, or -1 if there is no list. */
 int vouch_open(void);
 
-/* vouch_read_list - before raft_flush().  Reads the file whenever a pulse is due, and sets `vouched` of each remote. */
+/* vouch_read_list - rereads, once per keep-alive period, the file in which a test lists the servers
+ * that are running, and marks those as `vouched`.  Call it before raft_flush(). */
 void vouch_read_list(int file, struct raft_host *);
 
 #endif

@@ -72,8 +72,11 @@ add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags
 		restore(g, type, flags == (PIECE_FIRST | PIECE_LAST) ? piece : buf_str(&r->record));
 }
 
-/* Restores when this server became the leader of each group.  Earlier releases write no
- * RECORD_TAKEOVER, only one time for all groups in RECORD_SUSPENDED. */
+/*
+ * Restores from a replayed record the time at which this server became a group's leader.
+ * RECORD_TAKEOVER has the time for one group.  Journals of earlier releases have only one time for
+ * all groups, in RECORD_SUSPENDED.
+ */
 static void
 restore_takeovers(struct replay *r, uint16_t type, struct rd *in)
 {

@@ -143,7 +143,7 @@ raft_store_delete(struct stored_group *g)
 	store_drop(g);
 }
 
-/* ---- generations ---- */
+/* ---- rewriting all groups, to free old journal segments ---- */
 
 static void
 begin_generation(struct raft_store *s)
@@ -206,7 +206,8 @@ generation_is_due(const struct raft_store *s)
 	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
 }
 
-/* The traffic has ended, and the journal is much larger than what the groups hold. */
+/* Whether the journal has been nearly idle since the last call, and is much larger than what the
+ * groups hold. */
 static bool
 is_oversized(struct raft_store *s)
 {
@@ -312,9 +313,10 @@ wait_for_disk(struct raft_store *s)
 /* ---- opening and closing ---- */
 
 /*
- * RECORD_SUSPENDED lets leaders keep their terms for one restart only, so a later record must be
- * durable before they resume.  All groups are then written in full before any other record, because
- * the replay may have dropped or changed some records.
+ * Writes the first records after the replay.  `suspended`: the journal ends with the mark of an
+ * orderly restart, which lets leaders keep their terms.  The mark must work only once, so a later
+ * record is made durable first.  Then every group is written in full, because the replay may have
+ * dropped or changed some records.
  */
 static void
 begin_writing(struct raft_store *s, bool suspended)

@@ -2,8 +2,8 @@
  * store - the records of all groups in one journal, so that one sync serves them all.
  *
  * The journal is read only at the start.  Once it has grown by more than the groups hold, each
- * group writes an image of itself and everything before is released; so an idle group pins no old
- * segment.  The file FORMAT gives the layout.  One thread, beside the journal's own.
+ * group writes a full copy of its state and all earlier records are freed; so an idle group pins no
+ * old segment.  The file FORMAT gives the layout.  One thread, beside the journal's own.
  */
 #ifndef RAFT_LOG_STORE_H
 #define RAFT_LOG_STORE_H
@@ -13,16 +13,18 @@
 
 struct raft_store;
 
-struct stored_group { /* the owner of its struct raft */
+struct stored_group { /* a Raft group as the store keeps it; raft->owner points back here */
 	TAILQ_ENTRY(stored_group) link;
-	struct raft *raft; /* without a snapshot, only term and vote were stored */
+	/* The group's Raft state; its snapshot is NULL if only term and vote were stored. */
+	struct raft *raft;
 	struct raft_store *store;
 	void *user;
 	/* When this server took over from another leader, in monotonic ns; only an orderly restart
 	 * keeps it. */
 	int64_t took_over_at;
 	uint64_t key;
-	uint64_t generation; /* the journal generation in which it was last written in full */
+	/* Number of the last rewrite of all groups in which this group was written in full. */
+	uint64_t generation;
 	uint32_t serial;     /* serial number of the group's last journal record */
 	bool in_memory;	     /* entries and snapshots are written only at an orderly restart */
 	bool has_gap;	     /* the replay found a record of the group missing or unusable */
@@ -64,13 +66,17 @@ void raft_store_delete(struct stored_group *);
 /* raft_store_write - the write() callback of struct raft_env. */
 uint64_t raft_store_write(void *ctx, struct raft *, uint16_t type, struct str record);
 
-/* raft_store_submit - starts a sync of what was written; also call it after the bell.
- * raft_store_synced - the position for raft_synced(). */
+/* raft_store_submit - starts a sync of what was written; also call it when a sync has completed.
+ * raft_store_synced - returns the byte position up to which records are durable. */
 void raft_store_submit(struct raft_store *);
 uint64_t raft_store_synced(struct raft_store *);
 
-/* raft_store_measure - sets the host's free_bytes, reserve_bytes and reserve_grows.
- * raft_store_uses_reserve - a write has found the disk full.  Measuring then needs no disk access. */
+/*
+ * raft_store_measure - updates the free disk space in struct raft_host, and its figures for the
+ * reserve, the space set aside for writing on a full disk.
+ * raft_store_uses_reserve - whether the reserve holds writes that found the disk full.  Measuring
+ * then needs no disk access.
+ */
 void raft_store_measure(struct raft_store *);
 bool raft_store_uses_reserve(struct raft_store *);
 

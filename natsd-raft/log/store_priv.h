@@ -19,7 +19,8 @@ struct spool {
 	STAILQ_HEAD(, piece) waiting;
 	/* Bytes accepted, and bytes passed to the journal, since the start. */
 	uint64_t written, staged;
-	/* The end position of each commit in flight, indexed by its journal ticket. */
+	/* The byte position at which each journal commit in flight ends, indexed by the commit's
+	 * number modulo JOURNAL_STAGES. */
 	uint64_t submitted[JOURNAL_STAGES];
 };
 
@@ -40,19 +41,20 @@ struct raft_store {
 	TAILQ_HEAD(, stored_group) groups; /* ordered by when each was last written in full */
 	bool suspending;
 	uint64_t key_id;       /* identifies the encryption key of new records; 0: none */
-	/* The only encryption key in the files, according to the replayed RECORD_SUSPENDED; 0:
-	 * unknown. */
+	/* Id of the key with which all journal files were encrypted at the last orderly restart; 0:
+	 * unknown.  If it is not the current key, the old records are wiped. */
 	uint64_t wiped_key_id;
 	int64_t review_at; /* when the journal's size is next checked */
 	uint64_t reviewed; /* spool.written at the last check of the journal's size */
 
 	struct {
 		uint64_t number;
-		/* The byte positions between which this generation rewrote the groups. */
+		/* Journal byte positions at which the current rewrite of all groups began, and
+		 * which it has reached. */
 		uint64_t start, end;
 		uint64_t image_bytes;
-		/* The last commit before this generation; the journal is released up to it once all
-		 * groups are rewritten. */
+		/* The last journal commit before the current rewrite of all groups began.  Once the
+		 * rewrite is durable, the journal is freed up to this commit. */
 		uint64_t releases;
 		bool complete;
 	} generation;
