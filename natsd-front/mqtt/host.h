@@ -8,29 +8,37 @@
 #include "natsd-front/mqtt/core/core.h"
 
 struct mqtt_host {
-	struct mqtt_broker broker; /* its ctx is the worker */
+	struct mqtt_broker broker; /* this worker's MQTT state; broker.ctx points at the worker */
 	struct id_table agents;	   /* struct mqtt_agent, by account number */
-	struct mono started, discover_at; /* discover_at 0: no further search for stored sessions */
-	size_t queued_bytes_reported; /* the bytes that this worker has added to mqtt_siblings.queued */
+	/* when MQTT started on this worker, and when to search for stored sessions next (0:
+	 * never) */
+	struct mono started, discover_at;
+	/* this worker's share of the server-wide count of bytes queued for JetStream
+	 * (siblings.c) */
+	size_t queued_bytes_reported;
 	bool retaining;	    /* a retained message may be among its queued requests */
 	bool stopped;
 };
 
 /* The front's side of an account that uses MQTT on this worker; tenant->ctx points at it. */
 struct mqtt_agent {
-	/* must be first; has no socket, and holds the server's own subscriptions */
+	/* a connection without a socket, which holds the server's own subscriptions; must be
+	 * first */
 	struct conn conn;
 	struct mqtt_tenant *tenant;
 
-	/* A cache of the account's mappings (terms.c), valid in the turn at mapped_at and for the
-	 * settings mapped_with. */
+	/* A cache of the account's subject mappings (terms.c).  It is valid while the worker's
+	 * clock equals mapped_at and its settings are mapped_with. */
 	struct account_settings limits;
 	struct claimed *claimed;
 	struct mono mapped_at;
 	const struct settings *mapped_with;
 
-	/* A cache, by mqtt_hash_key(), of the configured users or of the revocations in the JWT
-	 * users_claimed (terms.c). */
+	/*
+	 * A cache for checking that a session's owner still exists (terms.c).  By mqtt_hash_key()
+	 * of the user, it holds the configured users, or else the revocations in the account's JWT,
+	 * to which users_claimed is a reference.
+	 */
 	struct id_table users;
 	struct claimed *users_claimed;
 	bool has_users;
@@ -44,8 +52,8 @@ struct mqtt_client MEMBERS(
 	TRANSIENT(bool delayed) /* its CONNECT is held back until its timer fires */
 );
 
-/* mqtt_enter - returns the worker's broker, with its time and options updated for a call into the
- * core. */
+/* mqtt_enter - returns the worker's MQTT state, after updating the time and options in it, as the
+ * functions in mqtt/core/ require. */
 static inline struct mqtt_broker *
 mqtt_enter(struct worker *w)
 {

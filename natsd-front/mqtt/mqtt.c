@@ -14,7 +14,8 @@
 
 /* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
 #define DISCOVER_FIRST_MS 200
-#define DISCOVER_NS (300 * NS_PER_S) /* the longest interval between two searches */
+/* the longest interval between two searches for stored sessions */
+#define DISCOVER_NS (300 * NS_PER_S)
 
 int
 mqtt_start(struct worker *w)
@@ -66,8 +67,11 @@ mqtt_free(struct worker *w)
 
 /* ---- a turn ---- */
 
-/* Worker 0 searches all accounts for stored sessions.  The others only look at accounts that they
- * already serve, to repeat a scan after a failure of their own. */
+/*
+ * Starts a scan of the account's stored sessions, if it has MQTT streams.  Worker 0 does so for all
+ * accounts.  The others only look at accounts that they already serve, to repeat a scan after a
+ * failure of their own.
+ */
 static void
 discover_in(struct account *account, void *worker)
 {
@@ -80,7 +84,8 @@ discover_in(struct account *account, void *worker)
 		mqtt_tenant_discover(t);
 }
 
-/* After a start, the Wills and expiries of stored sessions must not wait for a device to connect. */
+/* Searches the accounts for stored sessions when that is due, so that after a start their Wills and
+ * expiries do not wait for an MQTT client to connect. */
 static void
 discover(struct worker *w)
 {

@@ -11,7 +11,9 @@
 struct mqtt_siblings {
 	uint8_t home_key[crypto_shorthash_KEYBYTES], topic_key[crypto_shorthash_KEYBYTES];
 	pthread_mutex_t lock;
-	struct id_table tallies;	 /* the counters of env->tally, as int64_t; removed at 0 */
+	/* counters that all workers share, such as a shared subscription's members; each is an
+	 * int64_t, removed at 0 */
+	struct id_table tallies;
 	/* topics with waiting retained messages (core/overwrite.c); `lock` guards both tables */
 	struct id_table contests;
 	atomic_bool has_contests;
@@ -88,8 +90,11 @@ mqtt_siblings_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
 
 /* ---- which worker has a session ---- */
 
-/* Client IDs with the same name_hash() share a stored record, so they must get the same worker.
- * The secret key keeps clients from choosing their worker. */
+/*
+ * The worker that has the session of this client ID.  Client IDs with the same name_hash() share a
+ * stored record, so they must get the same worker.  The secret key keeps clients from choosing
+ * their worker.
+ */
 unsigned
 mqtt_home(const struct worker *w, struct str id)
 {
@@ -170,9 +175,10 @@ next_version(struct mqtt_siblings *all, const struct mqtt_tenant *t, struct str 
 }
 
 /*
- * A publisher sets unsent_since and then matches subscriptions; a subscriber subscribes and then
- * reads unsent_since.  So either the retained message is delivered directly, or the subscriber
- * waits until it has been sent to the stream.
+ * Numbers a new retained message, and shows other workers in unsent_since that this one has such a
+ * message queued.  A publisher sets unsent_since and then matches subscriptions; a subscriber
+ * subscribes and then reads unsent_since.  So either the retained message is delivered directly, or
+ * the subscriber waits until it has been sent to the stream.
  */
 struct mqtt_version
 mqtt_number_retained(struct mqtt_tenant *t, struct str subject)
@@ -221,7 +227,8 @@ mqtt_earlier_retained_are_sent(struct mqtt_broker *b, struct mono *since)
 		if (i != w->index && unsent != 0 && unsent <= since->ns)
 			return (false);
 	}
-	/* a new stamp makes natsd-js take our next requests after those retained messages */
+	/* natsd-js orders the workers' requests by this number, so a new one puts our next requests
+	 * after the other workers' retained messages. */
 	w->stamp = atomic_fetch_add(&sh->stamps, 1) + 1;
 	return (true);
 }

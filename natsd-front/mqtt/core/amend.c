@@ -70,8 +70,8 @@ mqtt_amend_purge(struct mqtt_session *s)
 
 /* ---- loading; each call's `context` holds the session record ---- */
 
-/* Merges the JSON of a session record or of an amendment into record->indexes, which then point
- * into `text`.  Returns 0, or -1 without memory. */
+/* Merges the JSON of a stored session, or of a separately stored change to it, into the lookup
+ * tables record->indexes.  These then point into `text`.  Returns 0, or -1 without memory. */
 static int
 merge(struct mqtt_context *record, struct str text)
 {

@@ -63,9 +63,9 @@ mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name
 		return (NULL);
 	}
 	/*
-	 * The stored sessions are scanned by worker 0, and by the first worker that uses the
-	 * account (has_doubt), since worker 0 only discovers streams whose subscriptions it can
-	 * see.
+	 * The account's stored sessions are scanned by worker 0, and by the first worker to use the
+	 * account, which is the one with has_doubt.  Worker 0 alone is not enough: it finds the
+	 * MQTT streams only if their subscriptions are visible on this server.
 	 */
 	t->reads_records = t->has_doubt || b->index == 0;
 	t->swept = !t->reads_records;

@@ -4,12 +4,18 @@
 
 #include "natsd-front/mqtt/core/env.h"
 
-/* The shared counter MQTT_TALLY_TENANTS has the number of tenants in its low 32 bits, and that of
- * doubts (doubt.h) above them. */
+/*
+ * Each account has one counter for all workers, MQTT_TALLY_TENANTS.  Its low 32 bits count the
+ * workers that use the account.  The bits above count doubts: reasons why a stored session may be
+ * missing from memory.
+ */
 #define DOUBT (INT64_C(1) << 32)
 
-/* One addition counts both the tenant and its doubt (doubt.h), so that another worker never sees
- * the account's first tenant without it.  Later tenants take their doubt back. */
+/*
+ * Counts this worker as a user of the account.  The first one also notes a doubt: the stored
+ * sessions are not loaded yet.  One addition does both, so that no worker sees the first without
+ * the second.  Later workers take their doubt back.
+ */
 int
 mqtt_doubts_init(struct mqtt_tenant *t)
 {

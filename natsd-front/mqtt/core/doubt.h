@@ -11,16 +11,16 @@
 #include "natsd-front/mqtt/core/state.h"
 
 /*
- * mqtt_doubts_init - registers a new tenant.  The account's first one gets t->has_doubt, since the
- * stored sessions have not been read yet.  Returns 0, or -1 without memory; the functions below
- * cannot fail.
+ * mqtt_doubts_init - counts this worker as a user of the account.  The first such worker gets
+ * t->has_doubt, which says that the stored sessions have not been read yet.  Returns 0, or -1
+ * without memory; the functions below cannot fail.
  */
 int mqtt_doubts_init(struct mqtt_tenant *);
 
 bool mqtt_has_doubts(const struct mqtt_tenant *);
 void mqtt_doubts_add(const struct mqtt_tenant *, int64_t delta);
 
-/* mqtt_doubt_until_swept - notes that sessions may be missing from memory until this tenant has
+/* mqtt_doubt_until_swept - notes that sessions may be missing from memory until this worker has
  * scanned all stored sessions again. */
 void mqtt_doubt_until_swept(struct mqtt_tenant *);
 

@@ -32,12 +32,16 @@ enum mqtt_right {
 	MQTT_MAY_PUBLISH,
 	MQTT_MAY_SUBSCRIBE,
 	MQTT_MAY_RECEIVE,
-	MQTT_MAY_RESPOND, /* may reply to a request that it received; env->admits uses that up */
+	/* the client may reply to a request that it received; asking does not count against
+	 * allow_responses */
+	MQTT_MAY_RESPOND,
 };
 
 enum mqtt_standing {
 	MQTT_USER_KNOWN,    /* the user exists, or this server cannot tell */
-	MQTT_USER_OUTDATED, /* all user JWTs of that age are revoked; the user may get a new one */
+	/* the account has revoked all JWTs as old as this user's; the user may get a new
+	 * one */
+	MQTT_USER_OUTDATED,
 	MQTT_USER_GONE,	    /* the user was removed, or its key is revoked */
 };
 
@@ -52,13 +56,16 @@ enum mqtt_count {
 /* Keys of the counters that the workers share (env->tally).  Any other key is the mqtt_hash_key()
  * of a shared subscription's consumer. */
 enum mqtt_tally {
-	MQTT_TALLY_TENANTS = 1, /* workers that use the account, and their doubts (doubt.h) */
+	/* counts the workers that use the account and, above bit 31, the reasons why stored
+	 * sessions may be missing from memory (doubt.h) */
+	MQTT_TALLY_TENANTS = 1,
 	MQTT_TALLY_LEGACY, /* not 0: there may be sessions in nats-server's old format */
 };
 
 struct mqtt_version { /* orders the retained messages of a topic */
 	uint64_t topic;	 /* a hash of the account and subject; never 0 */
-	/* rises with each retained message on this server, and exceeds the broker's last_call */
+	/* Rises with each retained message on this server.  It also serves as the id of the request
+	 * that stores the message, so it exceeds the worker's earlier request ids. */
 	uint64_t number;
 };
 

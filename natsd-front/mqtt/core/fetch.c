@@ -16,7 +16,8 @@
 
 #define SINGLES 16u /* messages fetched one by one before a consumer is worth creating */
 #define BATCH 8192u /* messages per pull; large, since each pull costs natsd-js a commit */
-/* a pull asks for this, or a quarter of max_pending if that is less, plus max_payload */
+/* A pull request for retained messages is limited to max_payload plus this many bytes, or plus a
+ * quarter of max_pending if that is less. */
 #define BATCH_BYTES (2u << 20)
 #define CONSUMER_IDLE_NS (60 * NS_PER_S)
 
@@ -42,8 +43,11 @@ take(struct mqtt_part *p, const struct mqtt_stored *stored)
 	p->backlog.next = stored->seq + 1;
 }
 
-/* While backlog.last is 0, the reply has the last matching message, which sets the end of the
- * range.  For a filter with wildcards it is not delivered yet, since earlier ones come first. */
+/*
+ * Handles JetStream's reply with one retained message.  While the end of the range to fetch is
+ * unknown (backlog.last is 0), the reply has the last matching message, which sets that end.  For a
+ * filter with wildcards it is not delivered yet, since earlier ones come first.
+ */
 static void
 on_fetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -177,8 +181,11 @@ mqtt_fetch_begin(struct mqtt_session *s)
 	return (0);
 }
 
-/* Fetching pauses while the client has much unsent output, at most until its write deadline closes
- * it.  A new connection that waits for the session (s->waiter) ends that pause. */
+/*
+ * Whether fetching retained messages must pause, because the client is closing or has much unsent
+ * output.  The write deadline limits the wait for output, and so does a new connection that wants
+ * the session (s->waiter).
+ */
 static bool
 waits_for_device(const struct mqtt_session *s)
 {

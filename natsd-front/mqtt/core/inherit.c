@@ -50,8 +50,8 @@ is_topic(struct str s)
 
 /* ---- sessions and their filters ---- */
 
-/* The hand-over does not say whether the list of undelivered retained messages was saved, so
- * backlog_changed is set and it is saved again. */
+/* Restores an MQTT session.  The hand-over does not say whether the list of undelivered retained
+ * messages was saved, so backlog_changed is set and it is saved again. */
 static int
 on_session(struct mqtt_tenant *t, const struct image_mqtt_session *r, struct err *e)
 {
@@ -101,9 +101,10 @@ on_filter(struct mqtt_session *s, const struct image_mqtt_filter *r, struct err 
 	return (0);
 }
 
-/* Part `index` of the filter with this key; NULL: there is none. */
+/* A topic filter needs one or two NATS subscriptions, its parts.  Returns the one at `index` of the
+ * session's filter with this key; NULL: there is none. */
 static struct mqtt_part *
-part_at(const struct mqtt_session *s, struct str filter, uint8_t index)
+find_filter_part(const struct mqtt_session *s, struct str filter, uint8_t index)
 {
 	struct mqtt_filter *f = name_list_find(&s->filters, filter);
 
@@ -119,7 +120,7 @@ has_consumer(const struct mqtt_part *p)
 static int
 on_consumer(const struct mqtt_session *s, const struct image_mqtt_consumer *r, struct err *e)
 {
-	struct mqtt_part *p = part_at(s, r->filter, r->part);
+	struct mqtt_part *p = find_filter_part(s, r->filter, r->part);
 
 	if (!has_consumer(p) || r->ack_wait_ns < 0 || (!p->filter->shared && !mqtt_consumer_rename(p, r->name, r->deliver_subject)))
 		return (invalid(e));
@@ -131,7 +132,7 @@ on_consumer(const struct mqtt_session *s, const struct image_mqtt_consumer *r, s
 static int
 on_backlog(const struct mqtt_session *s, const struct image_mqtt_backlog *r, struct err *e)
 {
-	struct mqtt_part *p = part_at(s, r->filter, r->part);
+	struct mqtt_part *p = find_filter_part(s, r->filter, r->part);
 
 	if (p == NULL || r->next == 0 || r->last == UINT64_MAX)
 		return (invalid(e));
@@ -220,7 +221,7 @@ on_flight(struct mqtt_session *s, const struct image_mqtt_flight *r, struct err 
 {
 	struct mqtt_flights *const queues[] = { [IMAGE_MQTT_SENT] = &s->sent, [IMAGE_MQTT_WAITING] = &s->waiting,
 		[IMAGE_MQTT_HELD] = &s->held, [IMAGE_MQTT_DORMANT] = &s->dormant };
-	struct mqtt_part *p = part_at(s, r->filter, r->part);
+	struct mqtt_part *p = find_filter_part(s, r->filter, r->part);
 	struct mqtt_flight *f;
 
 	if (!fits_queue(s, r) || !fits_part(p, r) || r->qos > 2 || id_table_get(&s->flights, r->id) != NULL ||
@@ -275,7 +276,8 @@ mqtt_tenant_unpack(struct mqtt_tenant *t, enum image_type type, const void *fiel
 
 /* ---- devices: connected MQTT clients ---- */
 
-/* The deferred output may exceed max_pending, which a reload may have lowered. */
+/* Restores the state of an MQTT client.  The output that it holds back while retained messages are
+ * fetched may exceed max_pending, which a reload may have lowered. */
 static int
 on_device(struct mqtt_device *d, const struct image_mqtt_device *r, struct err *e)
 {
@@ -360,8 +362,11 @@ mqtt_request_unpack(struct mqtt_tenant *t, const struct image_mqtt_request *r)
 	    str_starts(r->subject, STR(MQTT_RETAINED_PREFIX)));
 }
 
-/* mqtt_sweep() scans the stored sessions.  That finds those that were too busy to be handed over,
- * and repeats a scan that the hand-over has cut short. */
+/*
+ * Resumes this worker's MQTT sessions after a hand-over.  mqtt_sweep() scans the stored sessions.
+ * That finds those that were too busy to be handed over, and repeats a scan that the hand-over has
+ * cut short.
+ */
 void
 mqtt_broker_continue(struct mqtt_broker *b)
 {

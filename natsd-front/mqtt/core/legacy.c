@@ -65,7 +65,11 @@ on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
 	move_session(call, call->tag + 1);
 }
 
-/* A stream that holds no session record is an application's, and is not deleted. */
+/*
+ * Copies a session from a stream of its own, as old releases of nats-server kept it, into the
+ * common stream of sessions.  A stream that holds no session record is an application's, and is
+ * left alone.
+ */
 static void
 on_session_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {

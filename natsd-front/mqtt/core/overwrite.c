@@ -7,10 +7,13 @@
 /* Orders the pending retained messages of one topic.  Guarded by env->lock_contests. */
 struct mqtt_contest {
 	size_t messages;		  /* pending messages that point at this struct */
-	/* messages that are sent and unanswered; all are from `sender` */
+	/* retained messages of this topic that JetStream has not answered yet; all were sent by one
+	 * worker, `sender` */
 	size_t on_their_way;
 	const struct mqtt_broker *sender;
-	uint64_t newest_sent, newest_stored; /* values of mqtt_version.number */
+	/* the numbers (mqtt_version) of the topic's newest message that was sent to JetStream, and
+	 * of the newest that it has stored */
+	uint64_t newest_sent, newest_stored;
 };
 
 static void
@@ -20,7 +23,7 @@ join(struct mqtt_overwrite *o, struct mqtt_contest *c)
 		c->messages++;
 }
 
-/* NULL: no memory. */
+/* Finds or makes the state that orders a topic's pending retained messages.  NULL: no memory. */
 static struct mqtt_contest *
 find_or_make(struct id_table *contests, uint64_t topic)
 {

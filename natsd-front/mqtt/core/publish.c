@@ -36,7 +36,8 @@ struct mqtt_ack {
 	uint8_t code;
 	uint8_t calls; /* JetStream requests that must finish before it is sent */
 	bool loading;
-	bool overtaken; /* a PUBREC whose PUBREL is here already */
+	/* this is a PUBREC, and the client's PUBREL has arrived before it was sent */
+	bool overtaken;
 	bool repeats;	/* the PUBLISH has the DUP flag */
 };
 
@@ -169,8 +170,11 @@ settle(const struct mqtt_call *call, const char *error)
 	send_acks(d);
 }
 
-/* The QoS 2 copy in MQTT_STAGED is deleted even if the client has left; otherwise a repeated PUBREL
- * would deliver it again. */
+/*
+ * Handles JetStream's reply to storing a published message.  The copy of a QoS 2 message that
+ * awaited its PUBREL is deleted even if the client has left; otherwise a repeated PUBREL would
+ * deliver it again.
+ */
 static void
 on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -347,7 +351,8 @@ translate(struct passage *r, const struct mqtt_session *s, const struct mqtt_pub
 	return (0);
 }
 
-/* An empty subject means that a mapping has dropped the message. */
+/* Whether the client may publish the message.  An empty subject means that a mapping has dropped
+ * the message. */
 static bool
 is_permitted(const struct passage *r, struct mqtt_device *d)
 {
@@ -368,7 +373,8 @@ staged_name(const struct mqtt_session *s, uint16_t id)
 	return (str_of(name));
 }
 
-/* The stream keeps the first message of a subject, so a repeated PUBLISH changes nothing. */
+/* Handles JetStream's reply to storing a QoS 2 message until its PUBREL.  The stream refuses a
+ * second message on one subject; that means a repeated PUBLISH, and counts as success. */
 static void
 on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -563,9 +569,10 @@ size_of(const struct mqtt_message *m)
 }
 
 /*
- * Returns 0, or -1 without memory.  Permissions for QoS 2 are checked at PUBREL.  MQTT 5.0 can
- * refuse only in PUBREC, so it is checked here too, except for a response: two checks would count
- * it twice against allow_responses.
+ * Checks a client's message, and routes it or, for QoS 2, stores it until PUBREL.  Returns 0, or -1
+ * without memory.  Permissions for QoS 2 are checked at PUBREL.  MQTT 5.0 can refuse only in
+ * PUBREC, so it is checked here too, except for a response: two checks would count it twice against
+ * allow_responses.
  */
 static int
 publish(struct passage *r, uint16_t id)

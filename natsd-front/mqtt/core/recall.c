@@ -11,7 +11,9 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define SPAN 32u /* sequences that get a NAK before the consumer's next message is looked up */
+/* To get unacknowledged messages redelivered, this many consecutive stream sequences get a NAK.
+ * Then the consumer's next message is looked up, to skip gaps. */
+#define SPAN 32u
 
 static void recall_from(struct mqtt_session *, struct mqtt_context *info, uint64_t seq, uint64_t searches);
 
@@ -21,7 +23,8 @@ position(struct json_value info, const char *which, const char *key)
 	return (mqtt_json_number(pick(info, which), key));
 }
 
-/* An error is ignored: JetStream redelivers the remaining messages anyway after ack_wait. */
+/* Takes the sequence of the consumer's next message, and goes on sending NAKs from there.  An error
+ * is ignored: JetStream redelivers the remaining messages anyway after ack_wait. */
 static void
 on_found(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -55,8 +58,11 @@ recall_from(struct mqtt_session *s, struct mqtt_context *context, uint64_t seq, 
 		    .done = on_found, .session = s, .context = context, .tag = searches - 1 });
 }
 
-/* The lookups are limited, since the stream may hold many messages that this consumer has
- * acknowledged and that only other consumers still need. */
+/*
+ * Has JetStream redeliver a consumer's unacknowledged messages, by looking up all that may be
+ * pending and sending a NAK for each.  The lookups are limited, since the stream may hold many
+ * acknowledged messages that only other consumers still need.
+ */
 void
 mqtt_recall(struct mqtt_session *s, struct json_value info)
 {

@@ -136,7 +136,8 @@ mqtt_stored_json(const struct mqtt_tenant *t, struct json_value reply, uint64_t 
 	return (json.kind == JSON_OBJECT ? json : none);
 }
 
-/* The longer form of a $JS.ACK subject has a domain and an account before the stream. */
+/* Parses the reply subject of a consumer's message; false if it is none.  The longer form of a
+ * $JS.ACK subject has a domain and an account before the stream. */
 bool
 mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
 {
@@ -153,7 +154,8 @@ mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
 	return (out->attempt > 0 && out->seq > 0);
 }
 
-/* Without memory for the reply its call times out. */
+/* Appends the reply to request `id` to the queue.  Without memory it is dropped, and the request
+ * times out. */
 static void
 add_reply(struct buf *queue, uint64_t id, struct str text)
 {
@@ -309,7 +311,8 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 
 #define FAILURE(text) STR("{\"error\":{\"description\":\"" text "\"}}")
 
-/* The callbacks deliver no messages, so no reply is added to b->inbox while it is read. */
+/* Runs the callbacks of the requests that are answered or have timed out.  The callbacks deliver no
+ * messages, so no reply is added to b->inbox while it is read. */
 void
 mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_call *))
 {
@@ -469,8 +472,11 @@ inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str 
 	return (o);
 }
 
-/* Only the call id in the reply subject changes, since other servers recognise session saves by the
- * rest.  A $JS.ACK gets no call: the delivery that it belongs to repeats it. */
+/*
+ * Queues a request that the previous front had not sent.  Its reply subject gets a new request id,
+ * and keeps the rest, by which other servers recognise the save of a session.  No reply is awaited
+ * for a $JS.ACK, since the delivery that it belongs to repeats it.
+ */
 void
 mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r, bool is_retained)
 {
@@ -599,7 +605,9 @@ send_and_keep(struct mqtt_call *call, const uint8_t *record)
 		return (true);
 	if ((outcome = attempt_call(call, record)) == MQTT_SENT && call->resendable) {
 		mqtt_resend_note(call->tenant->broker, &call->sent, record, record_size(record));
-		if (call->seq == 0) /* QoS 1 only: the stream would drop a QoS 2 duplicate */
+		/* Only QoS 1 messages (seq is 0) are resent to restore their order; the stream
+		 * would drop a second copy of a QoS 2 message. */
+		if (call->seq == 0)
 			mqtt_resend_rank(mqtt_call_device(call), &call->sent);
 	}
 	if (outcome == MQTT_REACHED_NOBODY)
@@ -649,7 +657,8 @@ on_leader_known(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_resend_take_info(call->tenant, r->json);
 }
 
-/* Nothing is resent for a client that has left: it may have reconnected and sent newer messages. */
+/* Sends an unanswered message again if the stream's leader has changed.  Nothing is resent for a
+ * client that has left: it may have reconnected and sent newer messages. */
 static void
 resend_if_due(struct mqtt_call *call)
 {
@@ -686,7 +695,8 @@ retry(struct mqtt_broker *b)
 	}
 }
 
-/* Sending may queue further requests.  They go to a new buffer, so this one is not reallocated. */
+/* Sends the queued requests until one has to wait for natsd-js.  Requests that are queued meanwhile
+ * go to a new buffer, so that the one being read is not reallocated. */
 static void
 send_outbox(struct mqtt_broker *b)
 {
@@ -772,7 +782,8 @@ show(const uint8_t *record, mqtt_request_fn *fn, void *ctx)
 	    .headers = { m.body.p, m.hdr }, .payload = { m.body.p + m.hdr, m.body.n - m.hdr } });
 }
 
-/* Messages that wait for a stream leader come first, since they are older than b->outbox. */
+/* Calls fn for each unsent request, oldest first.  Messages that wait for a stream leader come
+ * first, since they are older than b->outbox. */
 void
 mqtt_requests_each(const struct mqtt_broker *b, mqtt_request_fn *fn, void *ctx)
 {

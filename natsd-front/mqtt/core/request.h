@@ -46,12 +46,14 @@ struct mqtt_call {
 	 * the last.  May be NULL. */
 	bool (*take)(const struct mqtt_call *, const struct msg *);
 	struct mqtt_session *session; /* the session that waits for this call; may be NULL */
-	/* mqtt_device.number, or 0; that client is closed if the call cannot be made */
+	/* the number of the MQTT client for which the request is made, or 0; that client is closed
+	 * if the request cannot be made */
 	uint64_t device;
 	uint64_t tag, seq;	      /* the caller's own values, for `done` */
 	/* data for `done`; the call holds a reference.  May be NULL */
 	struct mqtt_context *context;
-	bool unparsed;	 /* `done` does not look into a successful reply */
+	/* a successful reply need not be parsed as JSON, since `done` does not read it */
+	bool unparsed;
 	bool confirms;	 /* an empty reply means success */
 	bool saves;	 /* the request saves `session`; other servers learn that from the reply */
 	bool repeatable; /* it does no harm if executed twice; mqtt_api sets this */

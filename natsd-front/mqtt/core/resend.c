@@ -82,7 +82,8 @@ mqtt_resend_done(const struct mqtt_broker *b, struct mqtt_device *d, struct mqtt
 		d->resent_at = b->now;
 }
 
-/* "leader_since" and "ts" are by the leader's clock, so only their difference is used. */
+/* Notes from a STREAM.INFO reply when the stream got its leader.  "leader_since" and "ts" are by
+ * the leader's clock, so only their difference is used. */
 void
 mqtt_resend_take_info(struct mqtt_tenant *t, struct json_value info)
 {

@@ -102,8 +102,8 @@ mqtt_retained_read(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_r
 		    .headers = has_properties ? stored->headers : STR(""), .user = user });
 }
 
-/* The deletion is delayed: a linked nats-server must first see the empty message that clears the
- * topic, to update its cache. */
+/* Deletes a message from the stream of retained messages.  The deletion is delayed: a linked
+ * nats-server must first see the empty message that clears the topic, to update its cache. */
 void
 mqtt_retained_delete(struct mqtt_tenant *t, uint64_t seq)
 {

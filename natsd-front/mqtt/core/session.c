@@ -145,9 +145,10 @@ set_timer(struct mqtt_session *s)
 }
 
 /*
- * Publishes a claimed Will, and returns true if it did.  Any server that loads the session may find
- * the Will due; only the one whose save replaces that record publishes it.  So it comes once, and
- * before the next connection's messages.  If the save fails, a second Will is better than none.
+ * Called after saving a session whose Will is due; returns true if it has published the Will.
+ * Several servers may find the Will due, and only the one whose save replaces the stored session
+ * publishes it.  So it comes once, and before the next connection's messages.  If the save has
+ * failed it is published too, since two Wills are better than none.
  */
 static bool
 settle_will(struct mqtt_session *s)
@@ -258,7 +259,8 @@ replace(struct mqtt_device *d)
 	mqtt_close(d, MQTT_END_REPLACED);
 }
 
-/* Another server has the session now, and with it a stored Will. */
+/* Gives up a session that another server has taken over, and closes its client.  A Will that is in
+ * the stored session is left to that server. */
 static enum mqtt_state
 step_displaced(struct mqtt_session *s)
 {
@@ -400,7 +402,7 @@ step_changed(struct mqtt_session *s)
 	return (MQTT_MEASURING);
 }
 
-/* ---- CONNECT, from the last step to the first ---- */
+/* ---- CONNECT; the functions are in reverse order of execution ---- */
 
 static enum mqtt_state
 step_accept(struct mqtt_session *s)
@@ -443,8 +445,8 @@ refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
 	return (true);
 }
 
-/* A session without an expiry interval that another server has saved counts as alive, since its
- * client may be connected there. */
+/* Whether the session is stored and has not expired.  A session without an expiry interval that
+ * another server has saved counts as alive, since its client may be connected there. */
 static bool
 is_alive(const struct mqtt_session *s)
 {
@@ -739,8 +741,11 @@ mqtt_session_inherit(struct mqtt_tenant *t, struct str id)
 	return (find_or_make(t, text));
 }
 
-/* A client that this front has refused is skipped: it has no subscriptions, so its waiting messages
- * would be acknowledged and lost. */
+/*
+ * Resumes deliveries to the session's client after a hand-over.  A client that this front has
+ * refused is skipped: it has no subscriptions, so its waiting messages would be acknowledged and
+ * lost.
+ */
 static void
 continue_with_device(struct mqtt_session *s)
 {

@@ -286,8 +286,11 @@ mqtt_record_save(struct mqtt_session *s)
 	s->dirty = false;
 }
 
-/* A shared subscription needs a full save, since the scan of stored sessions (sweep.c) does not
- * look for one in amendments. */
+/*
+ * Saves the session's deliveries and the filter `f`, which may be NULL.  If possible only that
+ * change is stored (amend.h).  A shared subscription needs a full save, since the scan of stored
+ * sessions (sweep.c) does not read such changes.
+ */
 void
 mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
 {
@@ -371,7 +374,8 @@ mqtt_record_unload(struct mqtt_session *s)
 
 /* ---- loading: the record is not trusted ---- */
 
-/* Without links every record is our own: the server may have had another name before a restart. */
+/* Whether another server saved this session record.  Without links every record is our own: the
+ * server may have had another name before a restart. */
 bool
 mqtt_record_is_foreign(const struct mqtt_tenant *t, struct json_value record)
 {

@@ -30,8 +30,8 @@ on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_session_fail(call->session, streams[call->tag].name, r->error);
 }
 
-/* Unless configured, the number of route URLs or, with at most one URL, of servers in the cluster;
- * at most REPLICAS_MAX. */
+/* The number of replicas for a new MQTT stream.  Unless configured, it is the number of route URLs
+ * or, with at most one URL, of servers in the cluster; at most REPLICAS_MAX. */
 static int64_t
 replicas_for(const struct mqtt_tenant *t)
 {

@@ -16,11 +16,14 @@
 
 #define QUEUE_MAX (MQTT_NAME_MAX + 1 + NAME_HASH_CHARS)
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
-/* Most waits of 50 ms, about a minute in all, for the stored sessions to be loaded.  After that an
- * unused consumer is left to orphan_consumers.h. */
+/*
+ * A shared subscription's consumer is deleted only once all stored sessions are loaded, since they
+ * may be members.  This is the most waits of 50 ms for that; afterwards the search for unused
+ * consumers (orphan_consumers.h) has to find it.
+ */
 #define DOUBT_WAITS 1200u
-/* A consumer's shared counter has its members in the low 32 bits, and running deletions above
- * them. */
+/* The workers share a counter for each shared subscription.  Its low 32 bits count the members, and
+ * the bits above count the open requests to delete its consumer. */
 #define DELETION (INT64_C(1) << 32)
 
 enum standing { GROUP_IN_USE, GROUP_IN_DOUBT, GROUP_EMPTY };
@@ -96,7 +99,7 @@ recreate_after_deletion(const struct mqtt_part *p)
 	mqtt_context_release(config);
 }
 
-/* NULL: no memory. */
+/* Finds or makes this worker's list of the members of a shared subscription.  NULL: no memory. */
 static struct mqtt_members *
 make_members(struct mqtt_tenant *t, const char *consumer)
 {
@@ -140,7 +143,7 @@ mqtt_share_announce(const struct mqtt_part *p, const struct mqtt_call *call)
 		    str_of(member_subject(s->tenant, p->consumer.name, s->hash, subject)) }, call);
 }
 
-/* ---- leaving, from the last step to the first; call->context is the consumer's config ---- */
+/* ---- leaving a shared subscription; call->context is its consumer's configuration ---- */
 
 static void
 find_member(const struct mqtt_call *call,
@@ -170,8 +173,11 @@ on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 static void on_doubts_waited(const struct mqtt_call *, const struct mqtt_reply *);
 
-/* Looks at the group again shortly, since stored sessions that may be members are not loaded yet.
- * The call blocks no session, since that one's own loading may be what it waits for. */
+/*
+ * Checks again shortly whether the shared subscription has members, since some stored sessions are
+ * not loaded yet.  No session is made to wait for this timer, since that could keep it from being
+ * loaded.
+ */
 static void
 recheck_group_later(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t waits)
 {
@@ -236,8 +242,11 @@ on_deletion_over(const struct mqtt_call *call, const struct mqtt_reply *r)
 	(void)mqtt_tally(call->tenant, call->tag, -DELETION);
 }
 
-/* For a server without links.  One addition applies delta to the members and marks the deletion, so
- * that a member who joins later sees the mark. */
+/*
+ * On a server without links: adds delta to a shared subscription's count of members, and deletes
+ * its consumer if none is left.  The same addition marks a deletion as running, so that a member
+ * who joins later knows of it.
+ */
 static enum standing
 delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consumer, int64_t delta)
 {
@@ -252,8 +261,11 @@ delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consu
 	return (standing);
 }
 
-/* Adds a temporary member before delete_if_empty(), so that the counter exists and that function
- * cannot run out of memory for it. */
+/*
+ * After a wait for stored sessions to load, checks again whether a shared subscription is empty and
+ * its consumer can be deleted.  A temporary member is added first, so that the counter exists and
+ * delete_if_empty() needs no memory for it.
+ */
 static void
 on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -382,7 +394,8 @@ renewal_ns(const struct mqtt_part *p)
 	return (p->consumer.ack_wait_ns / 3);
 }
 
-/* At most a second, since the same timer saves the progress of retained messages. */
+/* Sets the timer that tells JetStream that a shared subscription's deliveries are still in
+ * progress.  It waits at most a second, since it also saves the progress of retained messages. */
 void
 mqtt_share_await_renewal(const struct mqtt_part *p)
 {

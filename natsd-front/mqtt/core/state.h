@@ -28,7 +28,9 @@
 #include "natsd-front/mqtt/codec/packet.h"
 #include "natsd-front/mqtt/codec/topic.h"
 
-#define MQTT_FROM_STREAM (-2) /* result of mqtt_part_take(): a consumer will deliver it */
+/* result of mqtt_part_take(): the message is not sent now, since a JetStream consumer will deliver
+ * it */
+#define MQTT_FROM_STREAM (-2)
 #define MQTT_BUF BUF_INIT(SIZE_MAX / 2)
 #define MQTT_NAME_MAX 48
 #define MQTT_WINDOW 1024u /* packets of a publisher that may wait for their acknowledgement */
@@ -59,14 +61,17 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	struct id_table devices; /* clients that have called mqtt_device_join(), by number */
 	struct wheel *timers;	 /* the sessions' timers */
 	char node[NAME_HASH_CHARS + 1]; /* hash of the server's name */
-	/* names this broker in reply subjects; equals `node` on worker 0 */
+	/* names this worker in the reply subjects of its requests; on worker 0 it is the hash of
+	 * the server's name */
 	char name[NAME_HASH_CHARS + 1];
-	/* all tenants have subscribed to other servers' session saves */
+	/* in every account, this worker has subscribed to learn when another server saves a
+	 * session */
 	bool watches_peer_saves;
 
 	/* Requests to JetStream and their replies (request.c). */
 	struct buf outbox, inbox;
-	/* replies, in the format of `inbox`, that wait until JetStream has named its domain */
+	/* publish acknowledgements from an unexpected JetStream domain, kept until JetStream has
+	 * said which domain holds the MQTT streams */
 	struct buf unplaced;
 	bool has_new_domain;
 	struct arena scratch; /* with the next two: temporary memory for JSON (document.h) */
@@ -75,13 +80,18 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	struct id_table calls;
 	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
-	uint64_t last_waiting; /* calls up to this id were passed to mqtt_overwrite_note_waiting() */
+	/* Requests up to this id are already registered as delayed, which keeps a retained message
+	 * among them from replacing a newer one (overwrite.h). */
+	uint64_t last_waiting;
 	/* id of the last call of mqtt_broker_probe(), which tests before a hand-over whether
 	 * JetStream answers */
 	uint64_t last_probe;
 	bool blocked;	   /* the first request in `outbox` waits for natsd-js */
-	size_t kept_bytes; /* total size of the copies in mqtt_call.kept */
-	size_t sent_bytes; /* total size of the copies in mqtt_call.sent */
+	/* bytes in the copies of requests that are kept for a retry (mqtt_call.kept) */
+	size_t kept_bytes;
+	/* bytes in the copies of sent messages, kept in case the stream's leader changes
+	 * (mqtt_call.sent) */
+	size_t sent_bytes;
 	size_t brief_waits;
 	struct mono retry_at;
 
@@ -130,11 +140,12 @@ struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	uint64_t sweeps;	/* scans of the stored sessions that have begun (sweep.c) */
 	struct mono orphans_at; /* when to search for unused consumers again; 0: now */
 	bool has_streams, swept;
-	/* sessions may be missing from memory until this tenant completes a scan (doubt.h) */
+	/* stored sessions may be missing from memory until this worker has scanned them all
+	 * (doubt.h) */
 	bool has_doubt;
 	/* a CONNECT has found the streams, so the stored sessions can be scanned */
 	bool sweep_due;
-	/* this tenant scans the stored sessions, for the other workers too */
+	/* this worker scans the account's stored sessions, for the other workers too */
 	bool reads_records;
 	bool keeps_retain_flag;	  /* some subscription asked for Retain As Published */
 };
@@ -150,7 +161,7 @@ struct mqtt_device MEMBERS(
 
 	/* the session that the client has or waits for; NULL: none */
 	KEPT(struct mqtt_session *session, mqtt_session)
-	KEPT(struct mqtt_will *will, mqtt_will) /* NULL: none */
+	KEPT(struct mqtt_will *will, mqtt_will) /* the Will from the client's CONNECT; NULL: none */
 	TRANSIENT(bool clean_start, assigned_id)
 	KEPT(bool accepted, mqtt_device.client_id) /* CONNACK was sent */
 	TRANSIENT(bool left) /* the client has sent a DISCONNECT that discards its Will */
@@ -210,7 +221,7 @@ struct mqtt_consumer MEMBERS(
  * (backlog.h). */
 struct mqtt_backlog MEMBERS(
 	DERIVED(TAILQ_ENTRY(mqtt_part) link)
-	/* the next sequence to fetch; 0: none, and the part is not in session->backlogs */
+	/* the next sequence to fetch; 0: none, and the subscription is not in session->backlogs */
 	KEPT(uint64_t next, mqtt_backlog.next)
 	KEPT(uint64_t last, mqtt_backlog.last) /* the end of the range; 0: not known yet */
 );
@@ -226,10 +237,12 @@ struct mqtt_part MEMBERS(
 	KEPT(struct id_table flights, mqtt_flight) /* unfinished deliveries, by stream sequence */
 	KEPT(struct mqtt_backlog backlog, mqtt_backlog)
 	DERIVED(uint32_t retained_flights)
-	/* with `presence`, its membership in a shared subscription (share.h) */
+	/* In a shared subscription (share.h): the entry in this worker's list of members, and a
+	 * NATS subscription that shows other servers that there is a member. */
 	DERIVED(LIST_ENTRY(mqtt_part) member)
 	DERIVED(struct mqtt_inbox presence)
-	/* receives messages that another member of the shared subscription may not get (relay.h) */
+	/* receives a shared subscription's messages that first reached a member without permission
+	 * for them, on another worker or server (relay.h) */
 	DERIVED(struct mqtt_inbox relay)
 	/* other servers were told of this member since it last subscribed */
 	TRANSIENT(bool announced)
@@ -250,7 +263,8 @@ TAILQ_HEAD(mqtt_flights, mqtt_flight);
 
 struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
 	DERIVED(TAILQ_ENTRY(mqtt_flight) link, ledger_link)
-	/* the session's list that it is in: held, waiting, sent or dormant */
+	/* the session's list that holds this delivery: `held` (behind retained messages), `waiting`
+	 * (to be sent), `sent`, or `dormant` (until JetStream redelivers it) */
 	KEPT(struct mqtt_flights *queue, mqtt_flight.queue)
 	/* the subscription whose consumer would redeliver the message; NULL: none */
 	KEPT(struct mqtt_part *part, mqtt_flight.filter)
@@ -264,23 +278,26 @@ struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
 	KEPT(char *release_subject, mqtt_flight.release_subject)
 	/* a copy of the PUBLISH while it waits to be sent, if memory allows */
 	KEPT(struct mqtt_encoded packet, mqtt_flight.packet)
-	/* when the message was requested again because `packet` had no copy; 0: not yet */
+	/* when the message was requested from JetStream again because no copy was in memory; 0: not
+	 * yet */
 	KEPT(struct mono refetched, mqtt_flight.refetched)
 	KEPT(struct mono sent_at, mqtt_flight.sent_at)
 	/* in a shared subscription: when the message's ack_wait last began */
 	KEPT(struct mono renewed, mqtt_flight.renewed)
 	KEPT(int64_t expires_ms, mqtt_flight.expires_ms)
-	/* the first version of session->ledger that has its packet identifier; 0: none */
+	/* QoS 2: the first version of the session's stored list of packet identifiers that includes
+	 * this delivery's; 0: none does */
 	KEPT(uint64_t listed, mqtt_flight.is_listed)
 	KEPT(uint16_t id, mqtt_flight.id) /* the packet identifier; 0: none yet */
 	KEPT(uint8_t qos, mqtt_flight.qos)
 	KEPT(bool released, mqtt_flight.released)
-	/* the PUBLISH is done with; PUBREL is sent once JetStream has confirmed our
-	 * acknowledgement */
+	/* QoS 2: the message was acknowledged to JetStream, and PUBREL is sent once JetStream
+	 * confirms that */
 	KEPT(bool confirming, mqtt_flight.confirming)
 	/* PUBREL was sent on the present connection */
 	KEPT(bool release_sent, mqtt_flight.release_sent)
-	/* loaded from the stored packet identifiers, so another process may have got its PUBREC */
+	/* the delivery was rebuilt from the stored session, so the client may already have answered
+	 * it to another server or an earlier process */
 	KEPT(bool restored, mqtt_flight.restored)
 );
 
@@ -288,9 +305,11 @@ struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
  * (qos2_ledger.h). */
 struct mqtt_ledger MEMBERS(
 	KEPT(struct mqtt_flights flights, mqtt_flight.is_listed)
-	/* version numbers: the last one sent to JetStream, and the last one that it confirmed */
+	/* version numbers of this list: the last one sent to JetStream, and the last one
+	 * confirmed */
 	DERIVED(uint64_t written, stored)
-	/* also stored in the session's record, to detect an outdated ledger; 0: no ledger */
+	/* a number stored both with this list and in the session's record; if the two differ, the
+	 * list is outdated.  0: there is no list */
 	KEPT(uint32_t token, mqtt_session.ledger_token)
 	DERIVED(uint32_t count)
 	KEPT(bool exists, mqtt_session.ledger_exists)
@@ -314,7 +333,9 @@ enum mqtt_state {
 	MQTT_FETCHING,
 	MQTT_SAVING_BACKLOG,
 
-	MQTT_CLAIMING_WILL, /* this and the next are for a session without a client */
+	/* this state and the next have no client: saving the session for the right to publish its
+	 * Will, and erasing it for an operator */
+	MQTT_CLAIMING_WILL,
 	MQTT_EVICTING,
 };
 
@@ -333,12 +354,12 @@ struct mqtt_session MEMBERS(
 	TRANSIENT(uint32_t calls) /* open requests; the state lasts until they are answered */
 	TRANSIENT(struct mqtt_change *change) /* the SUBSCRIBE or UNSUBSCRIBE being handled */
 
-	/* Events that wait for the state to end. */
-	/* a step has failed: the state is dropped, and must be loaded again */
+	/* Pending events, which are handled once the session's open requests are answered. */
+	/* a step has failed: the session's data in memory is dropped, and must be loaded again */
 	TRANSIENT(bool failed)
 	TRANSIENT(bool save_conflicted) /* another server saved the record before this one did */
-	/* load the record: the timer fired without a client, or a scan of stored sessions found
-	 * it */
+	/* the stored session must be loaded and checked for expiry, because its timer fired without
+	 * a client or a scan found it */
 	TRANSIENT(bool review_due)
 	/* check the Will and expiry: the client has left, or the record was loaded */
 	TRANSIENT(bool due)
@@ -348,11 +369,12 @@ struct mqtt_session MEMBERS(
 	/* stream sequence of the last record that another server was seen to save */
 	TRANSIENT(uint64_t peer_seq)
 
-	/* calls of mqtt_session_review(); subtracted from the account's count (doubt.h) once no
-	 * request is open */
+	/* Unfinished requests to load this stored session (mqtt_session_review()).  Each also
+	 * counts as a reason why the account's sessions may not all be in memory (doubt.h). */
 	TRANSIENT(uint32_t doubts)
 	TRANSIENT(uint8_t conflicts) /* times in this CONNECT that another server saved first */
-	/* clients closed and records expired for the present `eviction`; limits its retries */
+	/* attempts so far to end this session at an operator's request, by closing its client or
+	 * expiring its record; limits the retries */
 	TRANSIENT(uint8_t evictions)
 	DERIVED(bool loaded)
 	KEPT(bool dirty, mqtt_session.dirty)
@@ -375,8 +397,8 @@ struct mqtt_session MEMBERS(
 	KEPT(struct mqtt_consumer releases, mqtt_session.has_releases)
 	/* the pending Will of a client that has disconnected */
 	KEPT(struct mqtt_will *will, mqtt_will)
-	/* sequence of the record that our save must replace before this server may publish the
-	 * Will; 0: none */
+	/* Only the server whose save replaces the stored session may publish a due Will.  This is
+	 * the stream sequence of the record that we try to replace; 0: no such attempt. */
 	TRANSIENT(uint64_t will_claim)
 	DERIVED(bool no_local) /* some filter has the option No Local */
 
@@ -404,7 +426,7 @@ struct mqtt_session MEMBERS(
 	KEPT(struct mqtt_ledger ledger, mqtt_session.ledger_token)
 	DERIVED(struct id_table flights) /* unfinished deliveries, by packet identifier */
 	DERIVED(size_t waiting_bytes)
-	DERIVED(uint32_t in_flight) /* the length of `sent` */
+	DERIVED(uint32_t in_flight) /* the number of deliveries that are sent and unfinished */
 	KEPT(uint16_t last_id, mqtt_session.last_id)
 
 	DERIVED(char hash[NAME_HASH_CHARS + 1])

@@ -113,7 +113,8 @@ mqtt_change_measure(struct mqtt_session *s)
 	}
 }
 
-/* NULL: no memory, and the client is being disconnected. */
+/* Begins a SUBSCRIBE or UNSUBSCRIBE with `count` filters, and pauses the client.  NULL: no memory,
+ * and the client is being disconnected. */
 static struct mqtt_change *
 change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t count)
 {
@@ -204,7 +205,8 @@ check_quota(const struct mqtt_session *s)
 	return (MQTT_QUOTA_EXCEEDED);
 }
 
-/* Returns the granted QoS or a reason code. */
+/* Subscribes to the filter at position `item` of the SUBSCRIBE.  Returns the granted QoS or a
+ * reason code. */
 static unsigned
 subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identifier)
 {
@@ -255,7 +257,8 @@ key_of(struct str filter, bool v5, bool may_share)
 	return (NULL);
 }
 
-/* A 3.1.1 session may hold "$share/..." as a plain filter, from nats-server or an earlier release. */
+/* The key under which the session keeps this topic filter; the caller frees it.  In a 3.1.1 session
+ * "$share/..." stays a plain filter if nats-server or an earlier release stored it as one. */
 static char *
 key_in(const struct mqtt_session *s, struct str filter)
 {

@@ -36,8 +36,8 @@ review(struct mqtt_tenant *t, struct str id)
 	}
 }
 
-/* If anything has failed during the scan, t->swept is false, so the next CONNECT or search for
- * streams starts another. */
+/* Ends a scan of the stored sessions.  If anything has failed during the scan, t->swept is false,
+ * so the next CONNECT or search for streams starts another. */
 static void
 end_sweep(struct mqtt_tenant *t, bool has_read_all)
 {

@@ -27,14 +27,14 @@ append(struct wr *text, struct str s)
 	return ((struct str){ (const char *)text->at - s.n, s.n });
 }
 
-/* NULL: the string is empty, or there is no memory. */
+/* A copy that the caller frees.  NULL: the string is empty, or there is no memory. */
 static char *
 copy_of(struct str s)
 {
 	return (s.n > 0 ? strndup(s.p, s.n) : NULL);
 }
 
-/* NULL: no memory. */
+/* Makes a Will with its own copy of the message.  NULL: no memory. */
 static struct mqtt_will *
 will_new(const struct mqtt_publish *p)
 {
@@ -87,7 +87,8 @@ mqtt_will_review(struct mqtt_device *d)
 	will->user = copy_of(d->broker->env->user_name(d));
 }
 
-/* As in nats-server, the Will of a 3.1.1 client is dropped if another connection takes over. */
+/* Moves a disconnecting client's Will to its session, if it is to be published.  As in nats-server,
+ * the Will of a 3.1.1 client is dropped if another connection takes over. */
 void
 mqtt_will_hand_over(struct mqtt_device *d)
 {
@@ -120,7 +121,8 @@ to_base64(const struct mqtt_tenant *t, struct str bytes)
 	return ((struct str){ text, text == NULL ? 0 : base64_encode_std(text, bytes) });
 }
 
-/* Sets out->full if the text is invalid. */
+/* Decodes base64 into `out`, and returns the decoded bytes.  Sets out->full if the text is
+ * invalid. */
 static struct str
 from_base64(struct str text, struct wr *out)
 {
@@ -212,8 +214,8 @@ mqtt_will_pack(const struct mqtt_session *s, struct image_mqtt_will *r)
 	return (true);
 }
 
-/* The topic is checked only if a client is connected (left_ms is 0): a Will that was loaded from a
- * stored session has none. */
+/* Restores a Will after a hand-over.  The topic is checked only if a client is connected (left_ms
+ * is 0): a Will that was loaded from a stored session has none. */
 int
 mqtt_will_unpack(struct mqtt_session *s, const struct image_mqtt_will *r, struct err *e)
 {
