@@ -43,8 +43,8 @@ struct account {
 	 * began.  Low 32 bits: the count since then. */
 	_Atomic uint64_t slow_minute;
 	_Atomic uint32_t leafs; /* established leaf connections; also counted in `conns` */
-	/* the state of its leaf connections that natsd-js was last told (FRAME_ACCOUNT_*), kept to
-	 * repeat it after a restart; only ROUTE_WORKER uses it */
+	/* The last FRAME_ACCOUNT_* code that told natsd-js the state of this account's leaf
+	 * connections; 0: none.  It is sent again when natsd-js restarts.  Worker 0 only. */
 	uint32_t leaf_news;
 	/* limits how long publishers wait while its leaf nodes pause for a hand-over */
 	struct hold_credit leaf_holds;
@@ -52,8 +52,8 @@ struct account {
 	/* subscriptions from gateways: they are in the trie, but monitoring does not count them */
 	_Atomic uint64_t gateway_subs;
 	atomic_bool conns_event_due;
-	/* requests to close connections above the account's limit (request/surplus.c); 0: no such
-	 * pass is running */
+	/* 0: the account's connections above its limit are not being closed; 1: a pass that closes
+	 * them is running (request/surplus.c); more: another pass has to follow */
 	_Atomic uint32_t sweeps_wanted;
 	_Atomic uint32_t responses; /* open requests from other accounts that it has to answer */
 	struct export_latency *_Atomic latencies;

@@ -42,8 +42,11 @@ claimed_new(const struct settings *s, enum trust_time when, struct str name, str
 	return (NULL);
 }
 
-/* The placeholder claims name the operator's identity key as their issuer.  An operator with strict
- * signing key usage does not accept that key, so nobody can log in to the account then. */
+/*
+ * Makes placeholder claims for a system account whose JWT is not available yet.  NULL: no memory.
+ * The placeholder claims name the operator's identity key as their issuer.  An operator with strict
+ * signing key usage does not accept that key, so nobody can log in to the account then.
+ */
 struct claimed *
 claimed_bootstrap(const struct settings *s)
 {
@@ -102,7 +105,8 @@ prepare_mapping(struct claimed *c, struct access_mapping *m, struct err *e)
 	return (0);
 }
 
-/* An export with an invalid subject covers nothing. */
+/* Prepares an export of the JWT for use.  An invalid subject is emptied, so that the export matches
+ * nothing.  Latency is tracked only with a single response and a valid subject for the results. */
 static void
 prepare_export(struct claimed *c, struct access_export *x)
 {

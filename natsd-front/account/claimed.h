@@ -18,7 +18,7 @@ struct claimed {
 	_Atomic uint32_t refs;
 	struct arena arena;
 	struct account_claims claims;
-	struct mappings *mappings; /* NULL: none */
+	struct mappings *mappings; /* the account's subject mappings; NULL: none */
 	struct account *account;
 	struct wall made;
 };

@@ -124,7 +124,8 @@ second_of_day(struct str name, time_t now)
 	return (zone_find(name, &zone) != 0 ? -1 : (int)((now + zone_offset(&zone, now)) % DAY_S));
 }
 
-/* From where, when and how the user may connect. */
+/* Checks the user's restrictions on source address, time of day and connection type, and sets
+ * l->expires.  Returns 0, or -1 if the user may not connect. */
 static int
 check_circumstances(struct login *l, const struct user_rights *r, const struct login_facts *f,
     const char *account, struct err *e)

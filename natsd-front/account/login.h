@@ -19,7 +19,8 @@ struct login {
 	bool by_callout;
 	/* admitted before a hand-over, so an expired operator JWT is tolerated */
 	bool is_inherited;
-	uint32_t callout_account; /* if by_callout: the account of the auth callout service */
+	/* if an auth callout issued this user: the number of the callout service's account */
+	uint32_t callout_account;
 	/* login_admit() sets the members below. */
 	bool bearer;
 	/* the scope (user template) of the key that signed the JWT, as JSON */
@@ -67,7 +68,8 @@ void login_free(struct login *); /* NULL is fine */
 
 /*
  * login_admit - makes all checks for a new connection.  The struct claimed is the JWT of the
- * account that issued the user; it is NULL only if the auth callout of the configuration file did.
+ * account that issued the user.  It is NULL only for a user from an auth callout that the
+ * configuration file defines.
  */
 enum login_verdict login_admit(struct login *, const struct settings *, const struct claimed *,
     const struct login_facts *, struct err *);

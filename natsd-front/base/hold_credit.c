@@ -5,11 +5,12 @@
 #include <sys/param.h>
 
 #define SLICE_NS (100 * NS_PER_MS)
-#define COST 6 /* each granted SLICE_NS of holding takes COST times as long to earn back */
+/* Holding publishers back spends credit; earning it back takes this many times as long. */
+#define COST 6
 #define DEBT_MAX_NS (60 * NS_PER_S)
 
-/* If several workers call at once, only one is charged for a new SLICE_NS, and all of them use
- * it. */
+/* Returns until when publishers may be held back.  Credit is spent SLICE_NS at a time.  If several
+ * workers call at once, one pays for the new period and all of them use it. */
 struct mono
 hold_credit_draw(struct hold_credit *credit, struct mono now)
 {

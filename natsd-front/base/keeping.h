@@ -16,7 +16,8 @@ enum keeping {
 	UNKEPT_NO_CERTIFICATE,
 	UNKEPT_PIN,
 	UNKEPT_AUTHORITY,
-	UNKEPT_LOGIN, /* this and the following are not about TLS */
+	/* the login would be refused now; only the reasons before this one can be about TLS */
+	UNKEPT_LOGIN,
 	UNKEPT_LEAF_PERMISSIONS,
 	UNKEPT_LEAF_SETTINGS,
 	KEEPINGS

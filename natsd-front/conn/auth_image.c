@@ -41,8 +41,8 @@ state_of(const struct conn *c)
 	return (c->state == CONN_AUTHENTICATING ? IMAGE_LOGIN_RECHECKED : IMAGE_LOGIN_PASSED);
 }
 
-/* The account of a leaf connection is not compared here: it is bound after the login, and the leaf
- * code checks it. */
+/* Whether the next front would accept this connection's login.  The account of a leaf connection is
+ * not compared here: it is bound after the login, and the leaf code checks it. */
 bool
 auth_survives_handover(const struct conn *c)
 {
@@ -79,7 +79,8 @@ auth_pack(const struct conn *c, struct image_out *out)
 	    .admitted_jwt = l != NULL ? l->user.jwt.token : STR_NONE, .callout_account = l != NULL ? l->callout_account : 0 });
 }
 
-/* Not strndup(), since the text may contain NUL bytes.  False: no memory. */
+/* Copies `from` into newly allocated memory.  strndup() would not do, since the text may contain
+ * NUL bytes.  False: no memory. */
 static bool
 copy(struct json_text *to, struct str from)
 {

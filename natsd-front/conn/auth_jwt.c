@@ -331,7 +331,8 @@ on_verified(struct helper_job *h, struct worker *w)
 	}
 }
 
-/* NULL: no memory. */
+/* Makes the job in which a helper thread verifies a user JWT and the client's signature of the
+ * nonce.  NULL: no memory. */
 static struct connect_job *
 connect_job_new(struct conn *c, struct str token, void (*done)(struct helper_job *, struct worker *))
 {
@@ -366,8 +367,11 @@ auth_jwt_connect(struct conn *c)
 
 /* ---- connections taken over from the previous front ---- */
 
-/* Always true in operator mode: there the account's JWT names the valid issuers, and logins are
- * checked again whenever it changes. */
+/*
+ * Whether the options still trust the key that issued this user's JWT.  Always true in operator
+ * mode: there the account's JWT names the valid issuers, and logins are checked again whenever it
+ * changes.
+ */
 bool
 auth_jwt_has_issuer(const struct login *l, const struct options *o)
 {

@@ -29,7 +29,8 @@ struct auth_jwt MEMBERS( /* the state of a JWT login, at conn->jwt */
 	KEPT(struct login *login, login.admitted_jwt)
 	DERIVED(struct login_terms *terms)
 	TRANSIENT(const struct login_job *job) /* the login under way; NULL: none */
-	/* the key for helpers_unpark() while `job` waits for an auth callout's reply; else 0 */
+	/* while the login waits for an auth callout's reply, the key with which helpers_unpark()
+	 * gets its suspended job back; else 0 */
 	TRANSIENT(uint64_t parked)
 	/* the account whose auth callout is under way or has failed; NULL: none */
 	TRANSIENT(struct account *callout)

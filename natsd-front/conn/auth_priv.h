@@ -15,7 +15,8 @@ struct auth MEMBERS(
 	KEPT(struct connect_options said, login)
 	/* the user that the peer's Unix uid was mapped to; empty: none */
 	DERIVED(struct json_text uid_user)
-	TRANSIENT(const struct auth_job *job) /* the check at a helper thread; NULL: none */
+	/* the check of a password hash or signature that a helper thread is running; NULL: none */
+	TRANSIENT(const struct auth_job *job)
 	KEPT(bool connecting, login.state) /* a CONNECT is still being decided */
 	DERIVED(bool has_signed) /* let in as an nkey user */
 	/* the nonce that the client has to sign; "": none */

@@ -11,8 +11,11 @@
 #include "natsd-front/conn/handshake.h"
 
 struct cert_audit {
-	/* Must be first.  A stand-in, since ocsp/peer_check.h only takes handshakes; hs.tls has
-	 * only `path` and `expected_name`. */
+	/*
+	 * A dummy TLS handshake, since the revocation check (ocsp/peer_check.h) only takes
+	 * handshakes.  In hs.tls only `path` and `expected_name` are set.  Must be first, for
+	 * casts.
+	 */
 	struct tls_handshake hs;
 	struct tls_ocsp_peer ocsp;
 	void (*done)(struct worker *, struct handle, bool);

@@ -27,9 +27,10 @@ conn_is_link(const struct conn *c)
 }
 
 /*
- * `pinging` alone is not enough.  A link may have been marked for closing (CONN_RETIRING) during
- * its WebSocket upgrade.  And a gateway pings while its password is still being checked
- * (CONN_PENDING); the next front would take that password as verified.
+ * Whether this is a link whose handshake is complete.  That its regular PINGs have begun does not
+ * prove it.  A link may have been marked for closing (CONN_RETIRING) during its WebSocket upgrade.
+ * And a gateway pings while its password is still being checked (CONN_PENDING); the next front
+ * would take that password as verified.
  */
 bool
 conn_is_established_link(const struct conn *c)
@@ -71,7 +72,9 @@ judge_tls(const struct conn *c)
 	struct tls_terms terms = conn_tls_terms(c);
 	const struct tls_peer *peer = c->tls != NULL ? c->tls->peer : NULL;
 
-	if (c->tls == NULL) /* a required client certificate may be the only authentication */
+	/* A connection without TLS cannot stay if TLS is now required, since a client certificate
+	 * may be the only authentication. */
+	if (c->tls == NULL)
 		return (needs_tls(c) ? UNKEPT_PLAIN : KEEP_IT);
 	if (terms.options == NULL)
 		return (KEEP_IT);
@@ -91,8 +94,11 @@ is_established(const struct conn *c)
 	    (!conn_is_link(c) || conn_is_established_link(c)));
 }
 
-/* A link in the middle of a TLS KeyUpdate is reported here, while the hand-over can still be
- * cancelled.  If it failed to leave OpenSSL later, all connections would have to be closed. */
+/*
+ * Whether a hand-over can keep the connection, or why not.  A link in the middle of a TLS KeyUpdate
+ * is reported here, while the hand-over can still be cancelled.  If taking its TLS state out of
+ * OpenSSL failed later, all connections would have to be closed.
+ */
 enum keeping
 conn_keeping(const struct conn *c)
 {
@@ -241,8 +247,11 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	return (take_proxied(c, r) == 0 ? c : NULL);
 }
 
-/* The previous front has made the same decision with the same options.  It is repeated because the
- * state that was handed over is not trusted. */
+/*
+ * Closes a restored connection if the options do not allow keeping it.  The previous front has made
+ * the same decision with the same options.  It is repeated because the state that was handed over
+ * is not trusted.
+ */
 static void
 close_unless_kept(struct conn *c)
 {
@@ -256,7 +265,8 @@ close_unless_kept(struct conn *c)
 	conn_close(c, why >= UNKEPT_LOGIN ? REASON_AUTH_FAILURE : REASON_TLS_HANDSHAKE);
 }
 
-/* The counters are restored only after the login, so that they count for the right account. */
+/* Finishes restoring a connection after a hand-over.  The counters are restored only after the
+ * login, so that they count for the right account. */
 int
 conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 {

@@ -16,7 +16,7 @@
 struct conn_s2 MEMBERS(
 	KEPT(enum s2_level level, s2.level)
 	KEPT(size_t packed, s2.packed) /* bytes at the front of c->out that are compressed */
-	/* the size of the chunk in `packed` before compression */
+	/* uncompressed size in bytes of the compressed chunk at the front of the output */
 	KEPT(size_t stands_for, s2.stands_for)
 	KEPT(struct s2_reader reader, s2.has_begun)
 	DERIVED(struct buf in, plain)
@@ -24,7 +24,7 @@ struct conn_s2 MEMBERS(
 	KEPT(struct str untaken, s2.decoded) /* the tail of `plain` that is not parsed yet */
 );
 
-/* NULL: no memory. */
+/* Allocates a connection's state for S2 compression.  NULL: no memory. */
 static struct conn_s2 *
 state_new(enum s2_level level)
 {
@@ -85,7 +85,8 @@ conn_s2_read(struct conn *c)
 	return (n);
 }
 
-/* Until the peer has logged in, a chunk may be little larger than a CONNECT. */
+/* Decompresses the next chunk of input into s->plain.  Returns 1, 0 if more input is needed, or -1
+ * on error.  Until the peer has logged in, a chunk may be only a little larger than a CONNECT. */
 static int
 decode_chunk(struct conn *c, struct err *e)
 {
@@ -100,7 +101,8 @@ decode_chunk(struct conn *c, struct err *e)
 	return (rc);
 }
 
-/* Frees the buffers when the input is used up, so that an idle link holds none. */
+/* Whether decompressed input is ready for the parser; decompresses more if need be.  Frees the
+ * buffers when the input is used up, so that an idle link holds none. */
 bool
 conn_s2_holds(struct conn *c)
 {

@@ -73,7 +73,8 @@ conn_ws_room_free(struct conn_ws_room *room)
 	free(room);
 }
 
-/* Returns the result of read(2).  Under TLS, *plain may be empty although bytes were read. */
+/* Reads the socket, and points *plain at the input, decrypted if need be.  Returns the result of
+ * read(2).  Under TLS, *plain may be empty although bytes were read. */
 static ssize_t
 read_plain(struct conn *c, struct str *plain)
 {
@@ -377,7 +378,8 @@ frame_data(struct conn *c, struct conn_ws_room *room)
 	return (ws_add_head(&room->frames, WS_FIN | WS_BINARY, n));
 }
 
-/* Pongs go first and the close frame last. */
+/* Puts the next WebSocket frames at the front of c->out: pending pongs, and then data or, if none
+ * is left, a due close frame.  Returns 0, or -1 on error. */
 static int
 frame_next(struct conn *c)
 {

@@ -26,7 +26,7 @@ struct worker;
 /* result of write_msg: the message counts as taken, but a stream will deliver it later */
 #define WRITE_LATER (-2)
 
-struct tls_terms { /* both NULL: no TLS is configured */
+struct tls_terms { /* the TLS settings for a connection; both NULL: no TLS is configured */
 	struct tls_context *context;
 	const struct tls_options *options;
 };
@@ -48,15 +48,19 @@ struct conn_kind {
 	void (*refuse)(struct conn *);	      /* there are too many connections: say so, close */
 	void (*opened)(struct conn *);	      /* PROXY header and TLS handshake are done */
 	void (*authenticated)(struct conn *); /* it has logged in; also called after a reload */
-	void (*connected)(struct conn *);     /* a login that had to wait has passed */
+	/* its login has passed after a wait, such as for a password hash check */
+	void (*connected)(struct conn *);
 
 	/* Delivery.  write_msg returns the size of the body as written, WRITE_LATER, or -1. */
 	ssize_t (*write_msg)(struct delivery *, struct sub *);
 	void (*write_no_responders)(struct sub *, struct str subject, struct str reply);
-	/* the subscription has reached its limit of messages */
+	/* removes a subscription that has reached its limit of messages */
 	void (*drop_sub)(struct conn *, struct sub *);
-	/* its queue messages have reached their receivers on other workers, so a waiting PONG may
-	 * be sent (deliver/confirm.h) */
+	/*
+	 * Called when the messages that this connection published to queue groups have reached
+	 * their subscribers on other workers.  A PONG that waited for that may be sent
+	 * (deliver/confirm.h).
+	 */
 	void (*confirmed)(struct conn *);
 
 	void (*ping_due)(struct conn *);

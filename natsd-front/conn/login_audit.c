@@ -90,8 +90,11 @@ login_audit_conn(const struct worker *w)
 	return (slots_find(w->audit->present.is_server ? &w->server_conns : &w->conns, w->audit->present.conn));
 }
 
-/* A failed certificate closes the connection without -ERR: some client libraries never reconnect
- * after that error, though a new handshake may succeed. */
+/*
+ * Closes a handed-over connection whose credentials could not be verified.  A failed certificate
+ * closes the connection without -ERR: some client libraries never reconnect after that error,
+ * though a new handshake may succeed.
+ */
 static void
 fail(struct conn *c, enum proof_kind kind)
 {
@@ -185,8 +188,11 @@ ask_about_certificate(const struct conn *c)
 	return (cert_audit_start(c, on_result) ? ASKED : IMPOSSIBLE);
 }
 
-/* Starts one check.  A client in the middle of another CONNECT needs only that of its certificate,
- * since the new login verifies the rest. */
+/*
+ * Starts to verify one credential of a handed-over connection: its certificate, its proxy's
+ * signature, or its user's secret.  A client in the middle of another CONNECT needs only the first,
+ * since the new login verifies the rest.
+ */
 static enum asked
 ask(struct audit *a, struct conn *c, enum proof_kind kind)
 {

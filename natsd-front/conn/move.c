@@ -145,7 +145,8 @@ conn_arrive(struct worker *w, const struct local_move *m)
 	conn_arm(c);
 	if (!is_route(c))
 		open_again(c);
-	/* it waits until this worker has handled the older messages from the other workers */
+	/* The moved connection is not read until this worker has handled the older messages from
+	 * the other workers. */
 	conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
 	conn_set_timer(c);
 	return (c);

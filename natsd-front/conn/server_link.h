@@ -22,7 +22,8 @@
 
 struct link_kind;
 
-struct link_timing { /* a member that is 0 means the value for clients */
+/* a link's own timeouts; a member that is 0 means the same setting as for clients */
+struct link_timing {
 	int64_t ping_interval_ns, ping_max, write_deadline_ns;
 	bool close_when_late; /* the option "write_timeout: close" */
 };
@@ -30,10 +31,16 @@ struct link_timing { /* a member that is 0 means the value for clients */
 struct server_link MEMBERS(
 	KEPT(const struct link_kind *kind, conn.kind)
 	DERIVED(struct conn *conn)
-	DERIVED(struct sub *outlet) /* receives the messages for the other server; NULL until link_open() */
-	KEPT(struct outlet id, link.outlet_slot) /* the handle by which all workers name `outlet` */
-	/* INTEREST_BIT() mask: a subscription of this link whose source is INTEREST_ROUTE or higher
-	 * is added to this server's interest only if that source's bit is set */
+	/* the subscription through which messages are sent to the other server; NULL until
+	 * link_open() */
+	DERIVED(struct sub *outlet)
+	/* the handle by which any worker addresses a message to this link */
+	KEPT(struct outlet id, link.outlet_slot)
+	/*
+	 * Subscriptions that come from routes and gateways are counted in this server's interest
+	 * only if something needs them.  This mask has the INTEREST_BIT() of each source for which
+	 * this link's subscriptions are counted.
+	 */
 	DERIVED(unsigned reported)
 	/* running checks of the other server's password hash; a reload starts another */
 	TRANSIENT(unsigned hash_checks)
@@ -47,8 +54,8 @@ struct server_link MEMBERS(
 	/* the other server has announced that it may read nothing until then, because of a
 	 * hand-over (link/pause.h) */
 	TRANSIENT(struct mono paused_until)
-	/* limits how long publishers wait for such pauses of the other server; a leaf connection
-	 * uses its account's credit instead */
+	/* limits how long publishers wait while the other server pauses for a hand-over; a leaf
+	 * connection uses its account's limit instead */
 	TRANSIENT(struct hold_credit holds)
 	/* when we sent the PING that tests whether the link has survived our own hand-over; 0: no
 	 * such PING is unanswered */
@@ -56,7 +63,9 @@ struct server_link MEMBERS(
 
 	/* The route, leaf or gateway code sets the members below. */
 	DERIVED(struct link_timing timing)
-	DERIVED(enum interest_source source) /* INTEREST_ROUTE, _LEAF, _HUB or _GATEWAY */
+	/* what the other server is to us: INTEREST_ROUTE, _GATEWAY, _LEAF (our leaf node) or _HUB
+	 * (we are its leaf node) */
+	DERIVED(enum interest_source source)
 	DERIVED(bool isolated) /* gets no messages of other leaf nodes */
 	/* route, leaf: the other server accepts message headers */
 	KEPT(bool takes_headers, link.headers)
@@ -72,8 +81,11 @@ struct server_link MEMBERS(
 	/* the hash that stands for the other server in a queue message's list of visited servers
 	 * (deliver/trail.h); empty: that server does not support such lists */
 	KEPT(char stop[NAME_HASH_CHARS + 1], link.stop)
-	/* leaf: a hash of the other side's cluster (or server) and of our account; it replaces
-	 * `stop` for messages that have crossed accounts */
+	/*
+	 * Leaf only: a hash of the other side's cluster (or server) and of our account.  It stands
+	 * for the other server in a queue message's list of visited servers, once the message has
+	 * crossed accounts.
+	 */
 	KEPT(char zone[NAME_HASH_CHARS + 1], link.zone)
 );
 

@@ -24,8 +24,8 @@ struct throttle MEMBERS(
 	/* the next message has already been counted against the limits */
 	KEPT(bool admitted, throttle.is_charged)
 	KEPT(bool write_failed, throttle.peer_has_closed)
-	/* when to retry the waiting message or, if none waits, to stop competing for the limits; 0:
-	 * neither is due */
+	/* when to retry the message that waits for the rate limit or, if none waits, to stop
+	 * counting this connection among the publishers that share the limit; 0: neither is due */
 	TRANSIENT(struct mono wake)
 	TRANSIENT(struct mono held_at) /* when the present wait began; 0: no message waits */
 	DERIVED(struct mono released) /* end of the last wait; 0: there was none */
@@ -150,7 +150,8 @@ peer_has_closed(int fd)
 	return (poll(&socket, 1, 0) == 1);
 }
 #else
-/* kqueue reports EOF even while data is unread, but libevent does not pass that flag on. */
+/* Whether the peer has closed the socket, even if input is still unread.  It asks kqueue directly,
+ * since libevent does not pass on EV_EOF. */
 static bool
 peer_has_closed(int fd)
 {
@@ -189,8 +190,11 @@ check_peer(struct conn *c)
 		become_leftover(c);
 }
 
-/* Only notes the failure for the timer: the write may be part of a delivery, during which no
- * subscription may be removed. */
+/*
+ * Takes a write error, and returns true if a rate limit has ever held this connection back.  The
+ * connection's timer then handles the error: the write may be part of a delivery, during which no
+ * subscription may be removed.
+ */
 bool
 throttle_write_failed(struct conn *c)
 {
@@ -352,7 +356,8 @@ throttle_pack(const struct conn *c, struct image_out *out)
 		    .peer_has_closed = t->write_failed || (c->flags & CONN_LEFTOVER) != 0 });
 }
 
-/* If the peer had closed, write_failed makes the timer call become_leftover() again. */
+/* Restores the rate limit state after a hand-over.  If the peer had closed, write_failed makes the
+ * timer notice that again, so that only the remaining input is read. */
 void
 throttle_unpack(struct conn *c, const struct image_throttle *r)
 {

@@ -15,7 +15,11 @@
 
 RECORD(server,
 	FIELD(uint32_t, workers)
-	/* sequence counters, which the next front has to continue */
+	/*
+	 * The last numbers used, from which the next front continues: for ordering messages across
+	 * workers, for telling natsd-js whether a subject has subscribers, and for `server.seq` in
+	 * events.
+	 */
 	FIELD(uint64_t, last_stamp) FIELD(uint64_t, last_heard) FIELD(uint64_t, last_event)
 	FIELD(uint64_t, pinned_account_fails)
 )
@@ -33,7 +37,9 @@ RECORD(counter, /* a statistics counter; a front ignores a name that it does not
 	FIELD(uint64_t, value)
 )
 
-RECORD(rate, /* The state of a rate limit: the times until which past messages have used it up. */
+/* The state of a rate limit.  The *_paid_off times say when the traffic so far would have ended at
+ * the permitted rate. */
+RECORD(rate,
 	FIELD(bool, of_account) /* `name` is an account's; false: a user's */
 	FIELD(struct str, name)
 	FIELD(struct mono, msgs_paid_off) FIELD(struct mono, bytes_paid_off)
@@ -69,7 +75,8 @@ RECORD(body,
 	FIELD(struct str, bytes)
 )
 
-RECORD(share, /* unsent output that is a part of an earlier BODY */
+/* unsent output that is a range of a shared buffer, which an earlier BODY record holds */
+RECORD(share,
 	FIELD(uint32_t, body)
 	FIELD(uint64_t, at) FIELD(uint64_t, n)
 )
@@ -272,7 +279,7 @@ RECORD(leaf, /* a leaf connection; see struct leaf */
 	FIELD(uint32_t, account)
 	/* JSON: the other server's CONNECT, or its INFO if we dialled */
 	FIELD(struct str, statement)
-	/* these describe the other server; the values of a CONNECT in `statement` take
+	/* these describe the other server; if it has sent a CONNECT, the values in that take
 	 * precedence */
 	FIELD(struct str, name) FIELD(struct str, domain) FIELD(struct str, remote_account)
 	FIELD(struct str, loop_subject)
@@ -280,8 +287,11 @@ RECORD(leaf, /* a leaf connection; see struct leaf */
 	FIELD(int64_t, max_payload)
 	FIELD(bool, takes_large)
 	FIELD(uint64_t, largest_sent)
-	/* Tickets let the other server return a queue message (leaf/ticket.h).  These three are the
-	 * next serial number, and which ones were returned; see struct leaf_tickets. */
+	/*
+	 * A ticket is a token with which the other server can return a queue message that no member
+	 * took (leaf/ticket.h).  These fields hold the next ticket's serial number, one more than
+	 * the highest returned one, and which tickets were returned.
+	 */
 	FIELD(uint64_t, next_ticket) FIELD(uint64_t, redeemed_end)
 	FIELD(struct str, redeemed)
 )
@@ -358,7 +368,8 @@ RECORD(mqtt_session,
 RECORD(mqtt_will,
 	FIELD(uint8_t, flags)
 	FIELD(struct str, topic) FIELD(struct str, properties) FIELD(struct str, payload)
-	/* used only if the client has disconnected; without a subject the Will is then dropped */
+	/* The Will's NATS subject and its publisher's user name.  They are used only if the client
+	 * has disconnected; a Will without a subject is then dropped. */
 	FIELD(struct str, subject) FIELD(struct str, user)
 )
 
@@ -397,7 +408,8 @@ RECORD(mqtt_flight,
 	FIELD(struct str, ack_subject) FIELD(struct str, release_subject) FIELD(struct str, packet)
 	FIELD(struct mono, refetched) FIELD(struct mono, sent_at) FIELD(struct mono, renewed)
 	FIELD(int64_t, expires_ms)
-	/* its packet ID is in the session's list of QoS 2 IDs; JetStream has stored that entry */
+	/* is_listed: the delivery's packet ID is in the session's list of unfinished QoS 2 IDs.
+	 * is_stored: JetStream has stored that version of the list. */
 	FIELD(bool, is_listed) FIELD(bool, is_stored)
 	FIELD(bool, is_retained) FIELD(bool, released) FIELD(bool, confirming)
 	FIELD(bool, release_sent) FIELD(bool, restored)

@@ -58,8 +58,11 @@ record_closed(struct conn *c)
 	closed_ring_add(c->worker->shared->closed, c, wall_now().ns);
 }
 
-/* A server that joins subscribes to the STATSZ events of the others.  It needs their statistics at
- * once, so ours are published when that subscription appears. */
+/*
+ * Called when a subject gains or loses subscribers.  A server that joins subscribes to the STATSZ
+ * events of the others.  It needs their statistics at once, so ours are published when that
+ * subscription appears.
+ */
 static void
 interest_changed(struct worker *w, struct account *a, struct str subject, bool added)
 {
@@ -68,7 +71,8 @@ interest_changed(struct worker *w, struct account *a, struct str subject, bool a
 		request_announce(w);
 }
 
-/* The route to the server that a reply prefix names, or else the gateway to its cluster. */
+/* The link on which to send a reply whose subject has a gateway's prefix: the route to the server
+ * that the prefix names, or else the gateway to its cluster.  OUTLET_NONE: there is neither. */
 static struct outlet
 outlet_towards(struct worker *w, const struct account *a, const char *prefix)
 {

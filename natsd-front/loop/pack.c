@@ -88,8 +88,11 @@ is_settled(struct worker *w)
 	return (!w->congested && w->awaited == NULL && w->own == NULL && w->traced == NULL && !sequencer_has_input(w));
 }
 
-/* The loop ends because each message between workers causes only a bounded number of others; a
- * search for a queue member, for example, asks each worker once. */
+/*
+ * Runs all workers, without new input, until no message between them is left.  The loop ends
+ * because each message between workers causes only a bounded number of others; a search for a queue
+ * member, for example, asks each worker once.
+ */
 void
 pack_settle(struct shared *sh)
 {
@@ -129,9 +132,9 @@ pack_rates(const struct rate_limits *all, struct image_out *out)
 
 /*
  * The order in which connections are saved and restored.  Routes come first; otherwise the other
- * links would be told of their servers as if those were new.  The system account's route follows
- * the pooled ones, so that the next front reads it later.  Links come before clients, whose
- * subscriptions would otherwise take the handles that the links must keep (server_link.id).
+ * links would announce the cluster's servers as new.  The system account's route follows the pooled
+ * ones, so that the next front reads it later.  Links come before clients, since each link must get
+ * its old slot in the worker's table of subscriptions (server_link.id).
  */
 enum pass { PASS_ROUTES, PASS_SYSTEM_ROUTES, PASS_GATEWAYS, PASS_LEAVES, PASS_CLIENTS, PASSES };
 
@@ -143,7 +146,8 @@ pass_of(const struct conn *c)
 	return (c->listener == LISTENER_GATEWAY ? PASS_GATEWAYS : c->listener == LISTENER_LEAF ? PASS_LEAVES : PASS_CLIENTS);
 }
 
-/* sockets may be NULL. */
+/* Saves the worker's connections of the kind that `pass` selects, and appends their descriptors to
+ * `sockets` unless that is NULL.  An established link that cannot be kept sets out->error. */
 static void
 pack_conns(const struct worker *w, enum pass pass, struct image_out *out, struct pack_sockets *sockets)
 {
@@ -188,7 +192,8 @@ pack_rest(struct shared *sh, struct image_out *out, struct pack_sockets *sockets
 	cluster_pack(sh->cluster, out);
 	gateways_pack(sh->gateways, out);
 	for (enum pass pass = 0; pass < PASSES; pass++) {
-		/* MQTT sessions also take subscription handles, so they too follow the links */
+		/* MQTT sessions are restored after the links, so that their subscriptions do not
+		 * take the table slots that the links need again. */
 		if (pass == PASS_CLIENTS)
 			mqtt_pack(sh, out);
 		for (unsigned i = 0; i < sh->nworkers; i++)

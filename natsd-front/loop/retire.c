@@ -399,8 +399,11 @@ retire_enter(struct worker *w, const struct local_retire *m)
 		pause_all(w);
 }
 
-/* Whether this worker has finished the present step.  RETIRE_REPLIES begins only after natsd-js's
- * earlier output was read (loop/turn.c), so it just has to pass that on to the other workers. */
+/*
+ * Whether this worker has finished the present step of a hand-over.  In the step RETIRE_REPLIES it
+ * has already read natsd-js's earlier output (loop/turn.c), and waits until that is passed on to
+ * the other workers.
+ */
 static bool
 is_done(struct worker *w)
 {

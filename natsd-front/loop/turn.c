@@ -77,9 +77,9 @@ turn_read_main_ring(struct worker *w)
 
 	while (ring_peek(w->main.from, &rec) == 1) {
 		/*
-		 * These three wait until all earlier output of natsd-js is handled, to keep the
-		 * order of events.  Not while the workers halt, since one that has halted could
-		 * block that for ever.
+		 * A reload, a role's change of state and a hand-over step wait until natsd-js's
+		 * earlier output is handled, to keep events in order.  They do not wait while the
+		 * workers halt, since a halted one could block that output for ever.
 		 */
 		if ((rec.type == LOCAL_SETTINGS || rec.type == LOCAL_PEER_STATE || rec.type == LOCAL_RETIRE) &&
 		    !peer_caught_up(w->peers[PEER_JS]) && !w->shared->halting)
@@ -276,7 +276,8 @@ turn_next_wake(const struct worker *w)
 	if (w->rest_due > 0 || w->reply_paths != NULL)
 		earlier(&when, mono_add_ns(w->second, NS_PER_S));
 	else if (gateways_of(w) != NULL && gateways_due(gateways_of(w)).ns != 0)
-		/* a second later, so that second_work() is sure to run */
+		/* One second is added, since second_work(), which handles this deadline, runs at
+		 * most once a second. */
 		earlier(&when, mono_add_ns(gateways_due(gateways_of(w)), NS_PER_S));
 	if (w->stopping)
 		earlier(&when, w->stop_by);
@@ -338,8 +339,8 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 static bool
 has_work_outside_rings(const struct worker *w)
 {
-	/* The last two terms: a ring got room after this turn had checked the connections that wait
-	 * for it. */
+	/* The last two terms cover connections that still wait for room in a ring, although it
+	 * became free later in this turn. */
 	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped || cluster_is_due(w) ||
 	    (w->awaited == NULL && sequencer_has_input(w)) ||
 	    (!w->congested && w->ring_wait.head != NULL) ||
@@ -417,7 +418,8 @@ look_for_events(void *arg, bool block)
 	return (true);
 }
 
-/* Time spent polling counts as sleep in slept_ns, by which workers are assigned to threads. */
+/* Polls or sleeps until the worker has an event.  Both count as idle time in slept_ns, which
+ * decides whether workers share a thread. */
 static void
 sleep_until_event(struct worker *w)
 {

@@ -43,8 +43,8 @@ worker_at(const struct unpack *u, uint32_t index, struct err *e)
 
 /* ---- the server ---- */
 
-/* Sets w->reloading, so that connection limits are skipped as in a reload: the previous front has
- * applied them already. */
+/* Restores the server-wide counters after a hand-over.  Sets w->reloading, so that connection
+ * limits are skipped as in a reload: the previous front has applied them already. */
 static int
 on_server(struct shared *sh, const struct image_server *r, struct err *e)
 {
@@ -118,10 +118,12 @@ on_client_part(struct conn *c, const struct image_record *r, struct err *e)
 
 static const struct heir {
 	const struct conn_kind *kind;
-	/* BY() bits of the listeners that accept this kind; links also have DIALLED */
+	/* where such a connection may come from: a BY() bit for each listener that accepts it, and
+	 * DIALLED if it can be outgoing */
 	unsigned origins;
 	enum listener_id listener; /* the listener that an outgoing connection is assigned to */
-	int (*begin)(struct conn *, struct err *); /* may be NULL */
+	/* sets up a connection of this kind before its other records are restored; may be NULL */
+	int (*begin)(struct conn *, struct err *);
 	/* restores the records that are specific to this kind */
 	int (*part)(struct conn *, const struct image_record *, struct err *);
 } heirs[IMAGE_KIND_MQTT + 1] = {

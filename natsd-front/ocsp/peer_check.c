@@ -174,8 +174,11 @@ judge(struct check *k, const struct ocsp_result *r)
 
 static void on_result(void *, const struct ocsp_result *);
 
-/* If no query can even be started, `reached` is set, so that allow_unreachable does not excuse the
- * failure. */
+/*
+ * Checks the chain's certificate at k->depth for revocation, from the cache or by an OCSP query.
+ * If no query can be started, the responder counts as reached, so that allow_unreachable does not
+ * excuse the failure.
+ */
 static void
 check_certificate(struct check *k)
 {

@@ -1,4 +1,5 @@
-/* OCSP at the start and at a reload: settings are used only when their staples are there. */
+/* OCSP at the start and at a reload: new settings take effect only once the OCSP responses to
+ * staple to their certificates are available. */
 #include "config.h"
 
 #include "common/options/staple.h"

@@ -101,7 +101,8 @@ was_accepted_by(int fd, int listener)
 	return (ours.port == theirs.port);
 }
 
-/* An accepted connection must not pass for a dialled one, which needs no login. */
+/* Whether the socket is an outgoing TCP connection, that is, none of our listeners accepted it.  An
+ * accepted connection must not pass for an outgoing one, which needs no login. */
 static bool
 was_dialled(const struct front *f, const struct local_adopt *a)
 {
@@ -181,8 +182,11 @@ put_accounts_in_service(struct front *f)
 	} while (!main_rings_are_drained(f));
 }
 
-/* The PONG renews the supervisor's deadline for this start.  A timeout would gain nothing: the
- * previous executable, which is tried next, would have the same work to do. */
+/*
+ * While connections are restored, sends the supervisor a PONG now and then, which renews its
+ * deadline for this start.  A timeout would gain nothing: the previous executable, which is tried
+ * next, would have the same work to do.
+ */
 static void
 report_progress(struct adoption *ad)
 {

@@ -73,8 +73,11 @@ await_taken(struct front *f, struct err *e)
 	return (0);
 }
 
-/* At most CTL_SOCKETS_WINDOW messages are unanswered.  A supervisor before version 4 sends no
- * CTL_TAKEN, so then only the kernel limits the pace. */
+/*
+ * Sends the connections' sockets to the supervisor, which confirms each message with CTL_TAKEN.  At
+ * most CTL_SOCKETS_WINDOW messages are unanswered.  A supervisor before version 4 sends no
+ * CTL_TAKEN, so then only the kernel limits the pace.
+ */
 static int
 send_sockets(struct front *f, const struct pack_sockets *sockets, struct err *e)
 {

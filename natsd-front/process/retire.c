@@ -29,7 +29,8 @@ tell_step(struct front *f, enum retire_step step, uint32_t quota)
 
 /* ---- counting the connections that can be kept ---- */
 
-/* The request follows all accepted sockets in each worker's ring, so the count misses none. */
+/* Asks each worker how many of its connections a hand-over can keep.  The request follows all
+ * accepted sockets in each worker's ring, so the count misses none. */
 static void
 begin_count(struct front *f)
 {
@@ -59,9 +60,9 @@ retire_asked(struct front *f, struct ctl_msg *m)
 }
 
 /*
- * Sends the count to the supervisor.  The reasons why connections cannot be kept go as text, so
- * that a new reason needs no new supervisor.  They are also logged, since an old supervisor does
- * not get them.
+ * Tells the supervisor how many connections a hand-over can keep.  The reasons why connections
+ * cannot be kept go as text, so that a new reason needs no new supervisor.  They are also logged,
+ * since an old supervisor does not get them.
  */
 static void
 send_count(const struct front *f)
@@ -79,8 +80,11 @@ send_count(const struct front *f)
 	buf_free(&text);
 }
 
-/* Adds one worker's count.  Each RETIRE message is answered with a new total.  The last total stays
- * valid, since no connection is accepted or dialled any more. */
+/*
+ * Adds one worker's count of the connections that a hand-over can keep.  Each RETIRE message of the
+ * supervisor is answered with a new total.  The last total stays valid, since no connection is
+ * accepted or dialled any more.
+ */
 void
 retire_counted(struct front *f, const struct local_counted *counted)
 {
@@ -215,8 +219,11 @@ next_step(struct front *f)
 		begin_step(f, (enum retire_step)(r->step + 1), 0);
 }
 
-/* The highest connection id is sent even if no client has connected: from a value above 0 the next
- * front also learns that it is not the server's first. */
+/*
+ * Begins to make way for the next front, at the supervisor's STOP.  The highest connection id is
+ * sent even if no client has connected: from a value above 0 the next front also learns that it is
+ * not the server's first.
+ */
 void
 retire_begin(struct front *f)
 {

@@ -9,7 +9,9 @@
 
 /* A request to delete accounts, which are handled one after the other. */
 struct deletion {
-	struct errand proxy; /* must be first; passed to keeper_ask() in place of `errand` */
+	/* stands in for the client's request, `errand`, in each request to the keeper, so that the
+	 * callback finds this struct; must be first */
+	struct errand proxy;
 	struct errand *errand;
 	struct arena arena;
 	struct strs accounts;
@@ -74,7 +76,8 @@ wording_of(const struct resolver *r)
 	return (&wordings[r->o->resolver == RESOLVER_CACHE]);
 }
 
-/* The reply waits until the claims are in effect everywhere. */
+/* Answers a request to update an account's JWT.  The reply is sent once the workers and natsd-js
+ * use the new claims. */
 static void
 on_updated(struct entry *e, struct errand *errand, const char *failure)
 {

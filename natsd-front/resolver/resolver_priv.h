@@ -34,7 +34,8 @@ struct entry {
 
 	char *token, *deletion; /* the stored JWT and delete request; NULL: none */
 	int64_t expires;	/* Unix time at which `token` is removed from the store; 0: never */
-	/* a newer JWT that is kept without a directory (updates.c); NULL: none */
+	/* for a resolver without a JWT directory: an updated JWT, which is kept for the next front
+	 * (updates.c); NULL: none */
 	char *update;
 	struct mono used;
 	bool stale;	   /* the running scan of the stored JWTs has not found it yet */
@@ -47,11 +48,13 @@ struct entry {
 	struct lookup *http;
 
 	struct account *account; /* NULL until a JWT is first put into effect */
-	unsigned reviews;	 /* messages about it that the workers have not confirmed yet */
+	/* changes of this account that workers have yet to confirm, counted once per worker */
+	unsigned reviews;
 	/* array of uint64_t: its connections' ids, if they exceed its limit */
 	struct buf cids;
 	struct mono js_until;	 /* deadline for natsd-js to confirm new limits; 0: no wait */
-	bool has_streams;	 /* natsd-js has asked for it because of its streams, or serves it already */
+	/* natsd-js has asked for this account because it found its streams, or serves it already */
+	bool has_streams;
 	bool lacks_storage;	 /* it has no JetStream because its limits were refused */
 
 	struct links *links, *retired;
@@ -91,8 +94,8 @@ struct resolver {
 	uint64_t searches;
 };
 
-/* Called when a change of the stored JWTs has ended; `failure` is NULL on success.  The errand may
- * be NULL. */
+/* Called when a change of the stored JWTs has ended; `failure` is NULL on success.  The errand is
+ * the request that caused the change, or NULL. */
 typedef void store_done(struct entry *, struct errand *, const char *failure);
 
 /* resolver.c.  entry_get finds or makes an entry; NULL: not an account key, or no memory. */
@@ -125,17 +128,18 @@ int load_probe(struct resolver *, struct err *);
 /* install.c.  These put a JWT into effect.  They return 0, or -1 if the account keeps its
  * claims. */
 int install_token(struct entry *, struct str token, struct err *);
-/* Takes over the caller's reference to the claims. */
+/* Puts parsed claims into effect for the account, and takes over the caller's reference to them. */
 int install(struct entry *, struct claimed *, struct err *);
-/* Installs the entry's `token`; a failure is only logged. */
+/* Puts the account's stored JWT into effect; a failure is only logged. */
 void install_stored(struct entry *);
 void uninstall(struct entry *);
 
-/* import_link.c */
+/* import_link.c.  These resolve an account's imports against the exports of other accounts. */
 void link_claims_changed(struct entry *);
 void link_again(struct entry *);
 void link_step(struct entry *);
-void link_busy(struct resolver *); /* link_step for all entries with work under way */
+/* resolves the imports, where that is due, of all accounts with work under way */
+void link_busy(struct resolver *);
 bool link_waits(const struct entry *); /* an account that it imports from is still being loaded */
 void link_free_retired(struct entry *);
 void link_free_all(struct entry *);
@@ -150,19 +154,23 @@ void store_merge(struct entry *, struct str token, store_done *);
 void store_expire(struct resolver *);
 store_done store_log_failure;
 
-/* updates.c.  The first two return 0, or -1 on error. */
+/* updates.c.  updates_restore reads the updated JWTs that earlier fronts left in shared memory.
+ * Like updates_note, it returns 0, or -1 on error. */
 int updates_restore(struct resolver *, struct err *);
 /* Keeps an updated JWT for the next front; an empty token removes it. */
 int updates_note(struct entry *, struct str token, struct err *);
 /* The newer of `token` and the entry's `update`; the update if both are of the same age. */
 struct str updates_latest(const struct entry *, struct str token);
 
-/* keeper_link.c.  keeper_ask may call the store_done at once.  A successful change is passed to
- * store_note() before that call. */
+/*
+ * keeper_link.c.  keeper_ask sends the keeper a request about an account's stored JWT.  The
+ * callback gets the outcome, possibly at once.  A successful change is passed to store_note()
+ * first.
+ */
 void keeper_ask(struct entry *, enum keep_type, struct str text, store_done *, struct errand *);
 void keeper_link_free(struct resolver *);
 
-/* protocol.c */
+/* protocol.c.  Handles a request to manage account JWTs, such as $SYS.REQ.CLAIMS.UPDATE. */
 void protocol_serve(struct resolver *, struct errand *);
 
 #endif

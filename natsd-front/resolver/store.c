@@ -25,7 +25,8 @@ toggle_hash(struct resolver *r, struct str token)
 		r->hash[i] ^= digest[i];
 }
 
-/* Without memory *to becomes NULL; the keeper is then asked for the text when it is needed. */
+/* Replaces *to with a copy of a JWT or delete request.  Without memory *to becomes NULL; the keeper
+ * is then asked for the text when it is needed. */
 static void
 set_text(char **to, struct str text)
 {
@@ -33,7 +34,8 @@ set_text(char **to, struct str text)
 	*to = text.n == 0 ? NULL : strndup(text.p, text.n);
 }
 
-/* A JWT that enables JetStream stays when it has expired, since the account's streams need it after a restart. */
+/* The Unix time at which to remove a JWT from the store; 0: never.  A JWT that enables JetStream
+ * stays when it has expired, since the account's streams need it after a restart. */
 static int64_t
 removal_time(struct str token)
 {
@@ -152,7 +154,8 @@ store_save(struct entry *e, const struct jwt *jwt, store_done *done, struct erra
 	struct resolver *r = e->resolver;
 	struct err why;
 
-	/* This compares with the JWT in use; the keeper also compares with its files. */
+	/* The new JWT is compared with the one in use here; the keeper also compares it with its
+	 * files. */
 	if (trust_check_newer(r->settings->trust, jwt, c == NULL ? STR_NONE : c->claims.jwt.token,
 	    str_of(e->deletion), &why) != 0)
 		done(e, errand, why.text);
@@ -162,7 +165,8 @@ store_save(struct entry *e, const struct jwt *jwt, store_done *done, struct erra
 		keeper_ask(e, KEEP_SAVE, jwt->token, done, errand);
 }
 
-/* Of two JWTs from the same second the one that sorts last wins, so that all servers agree. */
+/* Whether the JWT is newer than the account's stored JWT and delete request.  Of two JWTs from the
+ * same second the one that sorts last wins, so that all servers agree. */
 static bool
 is_newer(const struct entry *e, const struct jwt *jwt)
 {

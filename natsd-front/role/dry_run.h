@@ -1,8 +1,8 @@
 /*
- * dry_run - a stream's part in the trace of a message.
- *
- * In front of a traced message natsd-js gets a copy as a dry run, and replies at once with what the
- * stream would do.  The trace waits for that reply, but neither for the disk nor for the message.
+ * dry_run - adds to a message trace what a stream does with the message.
+ * Before a traced message, natsd-js gets a copy that it does not store, the dry run, and replies at
+ * once with what the stream would do.  The trace waits for that reply, but not until the real
+ * message is stored.
  */
 #ifndef FRONT_DRY_RUN_H
 #define FRONT_DRY_RUN_H

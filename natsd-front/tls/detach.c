@@ -13,7 +13,8 @@
 
 /* ---- tracking OpenSSL's secrets and record numbers ---- */
 
-/* OpenSSL logs a secret of TLS 1.3 when it begins to use it. */
+/* Copies a TLS 1.3 traffic secret from a line of OpenSSL's key log.  OpenSSL logs a secret when it
+ * begins to use it. */
 void
 tls_follow_secret(const SSL *ssl, const char *line)
 {
@@ -23,7 +24,8 @@ tls_follow_secret(const SSL *ssl, const char *line)
 		(void)tls_secret_read(l->is_client ? &l->in : &l->out, ssl, line, STR("SERVER_TRAFFIC_SECRET_0"));
 }
 
-/* OpenSSL reports the inner type of each record, and after it each handshake message that the record completes. */
+/* Keeps our copy of the TLS 1.3 sequence numbers and secrets in step with OpenSSL.  OpenSSL reports
+ * the inner type of each record, and after it each handshake message that the record completes. */
 static void
 follow_1_3(struct tls_layer *l, bool is_ours, int type, uint8_t first)
 {
@@ -35,13 +37,17 @@ follow_1_3(struct tls_layer *l, bool is_ours, int type, uint8_t first)
 		secret->number++;
 	else if (first == SSL3_MT_KEY_UPDATE)
 		(void)tls_secret_update(secret);
-	/* only 1 or 0, for an incomplete handshake message: OpenSSL does not tell its length */
+	/* Here update_bytes is only a flag for an incomplete handshake message, since OpenSSL does
+	 * not tell how much of it has arrived. */
 	if (!is_ours)
 		l->update_bytes = type == SSL3_RT_INNER_CONTENT_TYPE && first == SSL3_RT_HANDSHAKE;
 }
 
-/* In TLS 1.2, record numbers begin after ChangeCipherSpec.  Records are counted by their headers,
- * which OpenSSL reports before it has the body. */
+/*
+ * Counts the records that OpenSSL sends and receives.  In TLS 1.2, record numbers begin after
+ * ChangeCipherSpec.  Records are counted by their headers, which OpenSSL reports before it has the
+ * body.
+ */
 void
 tls_follow_message(struct tls *t, bool is_ours, int type, struct str message)
 {

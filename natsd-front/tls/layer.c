@@ -91,7 +91,8 @@ fail(struct tls_layer *l, uint8_t alert)
 	return (TLS_FAILED);
 }
 
-/* OpenSSL's allocator keeps a few blocks of this size for each worker (library.c). */
+/* Allocates the buffer for one incoming record, unless it exists.  False: no memory.  OpenSSL's
+ * allocator keeps a few blocks of this size for each worker (library.c). */
 static bool
 take_buffer(struct tls_layer *l)
 {
@@ -192,7 +193,8 @@ tls_layer_skip(struct tls_layer *l, const uint8_t *p, size_t n)
 
 /* ---- reading ---- */
 
-/* A KeyUpdate may be split over several records, but nothing may follow it in the last one. */
+/* Takes bytes of the peer's KeyUpdate, and changes the key for reading once it is complete.  A
+ * KeyUpdate may be split over several records, but nothing may follow it in the last one. */
 static enum tls_result
 on_key_update(struct tls_layer *l, struct str part)
 {

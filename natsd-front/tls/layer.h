@@ -27,15 +27,15 @@ struct tls_layer MEMBERS(
 	KEPT(uint8_t update_bytes, tls.update_bytes) /* bytes received of an incomplete KeyUpdate */
 	/* header bytes received of an incomplete NewSessionTicket */
 	KEPT(uint8_t ticket_head, tls_dial.ticket_head)
-	/* bytes of that NewSessionTicket's body that are left to skip; while its header is
+	/* bytes of an incoming NewSessionTicket's body that are left to skip; while its header is
 	 * incomplete, the leading bytes of the length */
 	KEPT(uint32_t ticket_left, tls_dial.ticket_left)
 	KEPT(bool is_client, tls_dial)
 	TRANSIENT(uint8_t idle_records) /* consecutive records without application data */
 	TRANSIENT(uint8_t fault) /* the alert to send after a read has failed; 0: none */
 	KEPT(bool owes_update, tls.owes_update) /* we must send a KeyUpdate before more data */
-	/* records may be encrypted; false while OpenSSL or another front may use `out`, and after
-	 * an alert */
+	/* records may be encrypted; false while OpenSSL or another front may use the sending key,
+	 * and after an alert */
 	TRANSIENT(bool may_seal)
 );
 
@@ -54,7 +54,8 @@ int tls_layer_skip(struct tls_layer *, const uint8_t *p, size_t n);
 /*
  * tls_layer_pack - describes the layer for a hand-over; the struct image_tls borrows from it.  The
  * layer must hold no unread plaintext.
- * tls_layer_unpack - restores a layer, with may_seal still false.  NULL: failed, see the err.
+ * tls_layer_unpack - restores a layer, which encrypts nothing until may_seal is set.  NULL: failed,
+ * see the err.
  */
 void tls_layer_pack(const struct tls_layer *, struct image_tls *);
 struct tls_layer *tls_layer_unpack(const struct image_tls *, struct err *);

@@ -42,7 +42,8 @@ tls_suite_find(uint16_t id)
 	return (NULL);
 }
 
-/* An error that stays in the thread's queue would be blamed on the next connection that OpenSSL reads. */
+/* Returns `ok`, and clears OpenSSL's error queue if it is false.  An error that stayed there would
+ * be blamed on the next connection that this thread reads. */
 static bool
 checked(bool ok)
 {
@@ -104,7 +105,7 @@ tls_secret_update(struct tls_secret *s)
 	return (checked(ok));
 }
 
-/* RFC 5246, 6.3.  The seed is the label, the server's random and the client's. */
+/* Derives n bytes of TLS 1.2 key material from the master secret (RFC 5246, 6.3). */
 static bool
 make_key_block(const SSL *ssl, const EVP_MD *digest, uint8_t *block, size_t n)
 {
@@ -132,7 +133,8 @@ make_key_block(const SSL *ssl, const EVP_MD *digest, uint8_t *block, size_t n)
 	return (checked(ok));
 }
 
-/* The block holds the client's key, the server's, and then the implicit part of each one's IV. */
+/* Derives the TLS 1.2 keys of both directions.  The key block holds the client's key, the server's,
+ * and then the implicit part of each one's IV. */
 bool
 tls_secrets_derive(struct tls_secret *client, struct tls_secret *server, const SSL *ssl)
 {
@@ -289,7 +291,8 @@ tls_record_seal(struct tls_secret *s, uint8_t type, struct str content, uint8_t 
 	    EVP_CIPHER_CTX_ctrl(s->cipher, EVP_CTRL_AEAD_GET_TAG, TLS_TAG_BYTES, tag) == 1));
 }
 
-/* The explicit part of the nonce is read from the record, since the sender may choose it freely. */
+/* Decrypts and authenticates the next record.  The explicit part of the nonce is read from the
+ * record, since the sender may choose it freely. */
 bool
 tls_record_open(struct tls_secret *s, struct str record, uint8_t *inner)
 {
@@ -311,7 +314,8 @@ tls_record_open(struct tls_secret *s, struct str record, uint8_t *inner)
 	    EVP_CipherFinal_ex(s->cipher, tag, &n) == 1));
 }
 
-/* Frees s->cipher, so that the next record derives s->iv again from the bytes that change here. */
+/* Makes the next record reuse the sequence number and nonce of `dropped`, which OpenSSL encrypted
+ * but never sent.  s->cipher is freed, so that s->iv is derived again from the changed secret. */
 bool
 tls_secret_continue(struct tls_secret *s, struct str dropped)
 {

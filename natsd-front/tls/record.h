@@ -38,8 +38,8 @@ struct tls_suite {
 /* The keys of one direction.  Zeroed, it is empty, and can neither encrypt nor decrypt. */
 struct tls_secret MEMBERS(
 	KEPT(const struct tls_suite *suite, tls.suite)
-	/* TLS 1.3: the traffic secret.  TLS 1.2: the key and then the IV, whose explicit bytes are
-	 * those of record 0. */
+	/* TLS 1.3: the traffic secret.  TLS 1.2: the key and then the IV; for AES-GCM the IV ends
+	 * with the explicit nonce of record number 0. */
 	KEPT(uint8_t bytes[TLS_SECRET_MAX], tls.write_secret)
 	KEPT(uint64_t number, tls.write_number) /* sequence number of the next record */
 	DERIVED(EVP_CIPHER_CTX *cipher) /* made together with `iv` when a record first needs it */

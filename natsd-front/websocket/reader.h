@@ -20,12 +20,15 @@ enum ws_event {
 	WS_EVENT_BROKEN, /* invalid input; reader.control holds the close status and reason */
 };
 
-/* Zero it and set the first four members. */
+/* The state for decoding a connection's WebSocket frames.  To begin, zero it and set the first four
+ * members. */
 struct ws_reader MEMBERS(
 	DERIVED(struct ws_codec *codec)
 	KEPT(struct ws_mode mode, ws)
 	DERIVED(uint64_t inflated_max) /* most bytes that one compressed message may inflate to */
-	DERIVED(bool is_resumable) /* ws_reader_position may be called */
+	/* the reader keeps enough input for ws_reader_position() to save its state in a
+	 * hand-over */
+	DERIVED(bool is_resumable)
 
 	KEPT(struct ws_control control, ws_input.control)
 	DERIVED(bool has_output) /* ws_read may produce more without input */

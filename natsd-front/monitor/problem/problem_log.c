@@ -146,7 +146,8 @@ on_drop(struct helper_job *job)
 	(void)job;
 }
 
-/* No check during shutdown or lame duck mode, when links are closed on purpose. */
+/* On worker 0, starts a check for problems if one is due.  There is none during shutdown or lame
+ * duck mode, when links are closed on purpose. */
 void
 problem_log_tick(struct worker *w)
 {

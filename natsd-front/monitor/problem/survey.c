@@ -117,8 +117,8 @@ survey_space(struct survey *s, const char *what, uint64_t used, int64_t size)
 	note(s, PROBLEM_STORAGE_FULL, str_of(what), str_of(detail));
 }
 
-/* Unlike /healthz, this check ignores a new stream replica that is still catching up, since the
- * operator need not act on that. */
+/* The options of the health check by which problems are found.  Unlike /healthz, this check ignores
+ * a new stream replica that is still catching up, since the operator need not act on that. */
 static struct page_healthz
 health_check(const struct facts *f)
 {
@@ -190,8 +190,8 @@ note_replicas(struct survey *s, enum problem p, uint64_t groups, struct str serv
 	note_many(s, p, groups, server, str_of(detail));
 }
 
-/* A server of this cluster without a route counts as offline: that shows a crash long before
- * JetStream notices it. */
+/* Reports the offline or lagging replicas on one other server.  A server of this cluster without a
+ * route counts as offline: that shows a crash long before JetStream notices it. */
 static void
 survey_peer(struct survey *s, const struct facts *f, struct json_value peer)
 {
@@ -210,8 +210,8 @@ survey_peer(struct survey *s, const struct facts *f, struct json_value peer)
 	note_many(s, PROBLEM_STREAM_UNREACHABLE, sole, text_of(s, peer, "sole_example"), str_of(detail));
 }
 
-/* Problems in an expired account are not listed singly: nobody can log in to it, and the hint
- * account_expired covers them. */
+/* Whether a problem that natsd-js has reported concerns an expired account.  Such problems are not
+ * listed singly: nobody can log in there, and the hint account_expired covers them. */
 static bool
 is_of_expired_account(struct survey *s, const struct facts *f, struct json_value object)
 {
