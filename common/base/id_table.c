@@ -40,12 +40,12 @@ entry_of(const struct id_table *t, uint64_t id)
 }
 
 static struct id_table_part *
-part_at(const struct id_table *t, size_t entry)
+subtable_at(const struct id_table *t, size_t entry)
 {
 	return (t->depth == 0 ? t->only : t->parts[entry]);
 }
 
-/* How many entries of the directory lead to the part. */
+/* Returns how many entries of the directory, the array of sub-table pointers, point to `p`. */
 static size_t
 span_of(const struct id_table *t, const struct id_table_part *p)
 {
@@ -54,7 +54,8 @@ span_of(const struct id_table *t, const struct id_table_part *p)
 
 /* ---- searching ---- */
 
-/* Without has_key, any item with that id matches. */
+/* Returns the slot of the item with this id for which has_key(item, key) holds, or NULL.  If
+ * has_key is NULL, any item with the id matches. */
 static inline struct slot *
 search(const struct id_table *t, uint64_t id, const void *key,
     bool (*has_key)(const void *, const void *))
@@ -63,7 +64,7 @@ search(const struct id_table *t, uint64_t id, const void *key,
 
 	if (t->count == 0)
 		return (NULL);
-	p = part_at(t, entry_of(t, id));
+	p = subtable_at(t, entry_of(t, id));
 	for (uint32_t i = mixed(id) & p->mask; p->slots[i].item != NULL; i = (i + 1) & p->mask)
 		if (p->slots[i].id == id && (has_key == NULL || has_key(p->slots[i].item, key)))
 			return (&p->slots[i]);
@@ -109,12 +110,13 @@ id_table_find(const struct id_table *t, uint64_t hash, struct str text,
 	return (item_in(search(t, hash, &(struct text_key){ text, text_of }, has_text)));
 }
 
-/* The cursor has the entry of the directory in its high half, and the slot in its low half. */
+/* Returns the next item, or NULL at the end.  The cursor's high 32 bits select the sub-table, and
+ * its low 32 bits the slot. */
 void *
 id_table_next(const struct id_table *t, size_t *cursor)
 {
 	for (size_t entry; t->count > 0 && (entry = *cursor >> 32) < (size_t)1 << t->depth;) {
-		const struct id_table_part *p = part_at(t, entry);
+		const struct id_table_part *p = subtable_at(t, entry);
 
 		for (uint32_t i = (uint32_t)*cursor; p->used > 0 && i <= p->mask; i++) {
 			if (p->slots[i].item == NULL)
@@ -151,7 +153,7 @@ visit_prefetched(void **items, size_t n, void (*fn)(void *, void *), void *arg)
 uint64_t
 id_table_sweep(const struct id_table *t, uint64_t from, size_t most, void (*fn)(void *, void *), void *arg)
 {
-	const struct id_table_part *p = t->count == 0 ? NULL : part_at(t, from >> (32 - t->depth));
+	const struct id_table_part *p = t->count == 0 ? NULL : subtable_at(t, from >> (32 - t->depth));
 	void *items[SWEEP_SLOTS];
 	uint64_t width;
 	size_t n = 0;
@@ -192,7 +194,7 @@ part_new(size_t slots, unsigned depth)
 static void
 place(struct id_table *t, struct slot slot)
 {
-	struct id_table_part *p = part_at(t, entry_of(t, slot.id));
+	struct id_table_part *p = subtable_at(t, entry_of(t, slot.id));
 	uint32_t i = mixed(slot.id) & p->mask;
 
 	while (p->slots[i].item != NULL)
@@ -210,7 +212,7 @@ double_directory(struct id_table *t)
 	if (parts == NULL)
 		return (-1);
 	for (size_t i = 0; i < entries; i++)
-		parts[i] = part_at(t, i / 2);
+		parts[i] = subtable_at(t, i / 2);
 	if (t->depth > 0)
 		free(t->parts);
 	t->parts = parts;
@@ -223,7 +225,7 @@ double_directory(struct id_table *t)
 static int
 grow(struct id_table *t, uint64_t id)
 {
-	struct id_table_part *old = part_at(t, entry_of(t, id)), *low, *high, **entries;
+	struct id_table_part *old = subtable_at(t, entry_of(t, id)), *low, *high, **entries;
 	size_t slots = (size_t)old->mask + 1, span;
 	bool split = slots >= SLOTS_SPLIT && t->count >> old->depth >= ITEMS_PER_ENTRY;
 
@@ -260,7 +262,7 @@ id_table_add(struct id_table *t, uint64_t hash, void *item)
 {
 	if (t->only == NULL && (t->only = part_new(SLOTS_FIRST, 0)) == NULL)
 		return (-1);
-	while (is_full(part_at(t, entry_of(t, hash))))
+	while (is_full(subtable_at(t, entry_of(t, hash))))
 		if (grow(t, hash) != 0)
 			return (-1);
 	place(t, (struct slot){ hash, item });
@@ -290,7 +292,7 @@ vacate(struct id_table *t, const struct slot *slot)
 
 	if (slot == NULL)
 		return;
-	p = part_at(t, entry_of(t, slot->id));
+	p = subtable_at(t, entry_of(t, slot->id));
 	gap = (uint32_t)(slot - p->slots);
 	for (uint32_t i = (gap + 1) & p->mask; p->slots[i].item != NULL; i = (i + 1) & p->mask) {
 		if (((i - mixed(p->slots[i].id)) & p->mask) < ((i - gap) & p->mask))
@@ -324,7 +326,7 @@ id_table_remove_item(struct id_table *t, uint64_t hash, const void *item)
 bool
 id_table_free_part(struct id_table *t, size_t *cursor, bool items)
 {
-	struct id_table_part *p = part_at(t, *cursor);
+	struct id_table_part *p = subtable_at(t, *cursor);
 
 	if (p == NULL)
 		return (true);

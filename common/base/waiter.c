@@ -7,28 +7,43 @@
 #include <sched.h>
 #include <stdatomic.h>
 
-#define CHEAP_NS (25 * NS_PER_US) /* a sleep that ends sooner has woken no idle processor */
-#define GAP_NS (500 * NS_PER_US)  /* a longer wait is a gap; twice as long if an answer is due */
-#define BATCH_MESSAGES 64u	  /* more of them share a wake-up well enough */
+/* A sleep shorter than this did not have to wake an idle processor, so polling would have gained
+ * nothing. */
+#define CHEAP_NS (25 * NS_PER_US)
+/* A longer wait counts as a pause in the traffic, which discourages polling.  The limit is doubled
+ * while the thread expects an answer. */
+#define GAP_NS (500 * NS_PER_US)
+/* A thread that has handled more messages than this since its last wait does not poll: one wake-up
+ * costs little per message. */
+#define BATCH_MESSAGES 64u
 
-/* Credit is counted in waits that paid. */
+/* A thread polls while its credit, a score, is positive.  A wait short enough for polling adds at
+ * least 1.  Polling starts with CREDIT_TRIAL. */
 #define CREDIT_TRIAL 24
 #define CREDIT_MOST 128
-#define CREDIT_LEAST (-16) /* without a debt; a dialogue has so many waits before polling begins */
+/* The lowest credit to which long waits push a thread that is not polling.  About 16 short waits
+ * then make it poll. */
+#define CREDIT_LEAST (-16)
 #define COST_MISS 2
 #define COST_GAP 8
 #define DEBT_FIRST 128
 #define DEBT_MOST 2048
 
-#define AWAY_NS (50 * NS_PER_US) /* a look and a yield that take longer have let somebody work */
-#define CROWDED_NS NS_PER_MS	 /* and then that thread has used up a time slice */
-#define CROWDING_STEP 64	 /* so many polls make up for one lost slice */
+/* If one poll with its sched_yield() takes longer than this, another thread has had the
+ * processor. */
+#define AWAY_NS (50 * NS_PER_US)
+/* If one poll with its sched_yield() takes longer than this, another thread has used a whole time
+ * slice, so the machine is busy. */
+#define CROWDED_NS NS_PER_MS
+/* Added to `crowding` for each time slice lost to another thread; each wait that polls subtracts
+ * 1. */
+#define CROWDING_STEP 64
 #define CROWDING_MOST (4 * CROWDING_STEP)
 #define REST_MOST_NS (4 * NS_PER_S)
 
 static atomic_bool allowed;
 
-/* ---- deciding ---- */
+/* ---- deciding whether to poll ---- */
 
 static int64_t
 limit_of(struct waiter_work work)
@@ -55,9 +70,10 @@ waiter_yielded(struct waiter_wait *wait, int64_t ns)
 	return (wait->away_ns == 0 && wait->polled_ns < wait->limit_ns);
 }
 
-/* ---- learning ---- */
+/* ---- adjusting the credit for polling after a wait ---- */
 
-/* Each message gains from the wake-up that is saved; most are counted coming in and going out. */
+/* Raises the credit for polling after a short wait, by 1 for each message that polling speeds up.
+ * `messages` is halved because most are counted both coming in and going out. */
 static void
 earn(struct waiter_account *a, uint64_t messages)
 {
@@ -68,7 +84,8 @@ earn(struct waiter_account *a, uint64_t messages)
 		a->last_debt = 0;
 }
 
-/* While polling, a wait costs `cost`.  Otherwise it puts the next trial off by `delay`. */
+/* Lowers the credit for polling.  A positive credit falls by `cost`; once used up, it becomes a
+ * debt that is larger each time.  Any other credit falls by `delay`, down to CREDIT_LEAST. */
 static void
 charge(struct waiter_account *a, int32_t cost, int64_t delay)
 {
@@ -89,7 +106,8 @@ charge_both(struct waiter *w, int64_t delay)
 	charge(&w->accounts[1], COST_GAP, delay);
 }
 
-/* The rest is 8, 32, 128 or 512 times as long as the loss, and credit has to be earned anew. */
+/* Suspends polling after a yield has lost the processor for long.  The pause is 8, 32, 128 or 512
+ * times the lost time, more when that happens often, and at most REST_MOST_NS. */
 static void
 rest(struct waiter *w, const struct waiter_wait *wait)
 {
@@ -103,7 +121,8 @@ rest(struct waiter *w, const struct waiter_wait *wait)
 		w->accounts[i].credit = MIN(w->accounts[i].credit, CREDIT_LEAST);
 }
 
-/* A sleep lasts longer than the same wait would with polling, by the wake-ups in it. */
+/* Raises or lowers the credit, depending on whether a wait of `ns` was short enough for polling.  A
+ * wait that slept is allowed twice the limit, because the wake-ups made it longer. */
 static void
 judge(struct waiter_account *a, const struct waiter_wait *wait, int64_t ns)
 {
@@ -140,7 +159,8 @@ waiter_allow_polling(bool allow)
 	atomic_store_explicit(&allowed, allow, memory_order_relaxed);
 }
 
-/* True: something has happened.  The time in which a look handles it is not part of the wait. */
+/* Polls until look() finds an event (true) or the thread should sleep (false).  The time that
+ * look() takes to handle the event does not count as waiting. */
 static bool
 poll_for_events(struct waiter_wait *wait, waiter_look *look, void *arg)
 {

@@ -1,28 +1,24 @@
 /*
- * waiter - how a thread waits for work: it polls for a moment if that has recently paid, and then
+ * waiter - how a thread waits for work: it polls for a moment if recent waits were short, and then
  * sleeps.
  *
  * Waking an idle processor can take longer than a request, and a request passes through several
  * threads.  A thread that polls keeps its processor awake, for itself and for those it yields to.
- * The caller prepares as for a sleep, so a ring is heard through its bell, like a socket, and
- * polling changes only how soon the thread goes on.
+ * It polls the same descriptors on which it would sleep, so polling changes only how soon the
+ * thread goes on.
  *
- * Polling must be earned.  A thread has one credit for waits in which it expects an answer, and one
- * for the others, and polls while the credit of the wait is positive:
- *
- *	the wait					its credit	the other
- *	ended within the limit for polling		rises
- *	the same, but it was a cheap sleep		stays
- *	ended later					falls
- *	was a gap in the traffic, or followed a batch	falls		falls
+ * A thread keeps two scores, or *credits*: one for waits in which it expects an answer, and one for
+ * the others.  It polls while the credit for that kind of wait is positive.  The credit rises when
+ * a wait ends within the time limit for polling (except after a very short sleep), and falls when
+ * it ends later.  Both credits fall after a pause in the traffic or a large batch of messages.
  *
  * So steady traffic of 1,000 messages a second or less is served without polling, and so is full
  * load, where many messages share a wake-up.  A credit that polling has used up becomes a debt,
  * which is greater each time, and which short waits have to pay off.
  *
- * The thread yields between two looks.  If another thread then works, this wait goes on as a sleep.
- * If that one keeps the processor for long, the machine is busy, and the thread rests from polling
- * for a growing multiple of the time that it lost.
+ * The thread calls sched_yield() between two polls.  If another thread then runs, this one goes to
+ * sleep.  If the other keeps the processor for long, the machine is busy, and polling is suspended
+ * for a growing multiple of the lost time.
  *
  * A zeroed waiter is ready.  It belongs to one thread at a time.
  */
@@ -34,23 +30,27 @@
 
 #include "common/base/mono.h"
 
-/* The longest polling of one wait. */
+/* How long one wait may poll before it sleeps: normally, and when an answer is expected. */
 #define WAITER_POLL_NS (150 * NS_PER_US)
 #define WAITER_POLL_ANSWER_NS (500 * NS_PER_US)
 
 struct waiter {
 	struct waiter_account {
 		int32_t credit;
-		int32_t last_debt; /* 0: polling has paid well since */
-	} accounts[2];		   /* by expects_answer */
-	int32_t crowding;	   /* rises when a yield loses much time, and falls with other polls */
+		/* How far below 0 the credit was set when polling last used it up; 0: never, or the
+		 * credit has reached its maximum since. */
+		int32_t last_debt;
+	} accounts[2];		   /* [1] for waits that expect an answer, [0] for the others */
+	/* A score of how often polling has recently lost the processor to other threads; the
+	 * higher, the longer polling is suspended. */
+	int32_t crowding;
 	struct mono rest_until;
 };
 
 /* What the thread has done since its last wait. */
 struct waiter_work {
 	uint64_t messages;
-	bool expects_answer; /* it has passed a request on, or begun a sync */
+	bool expects_answer; /* the thread has passed a request on, or begun a disk sync */
 };
 
 /*
@@ -59,16 +59,12 @@ struct waiter_work {
  */
 typedef bool waiter_look(void *arg, bool block);
 
-/*
- * waiter_allow_polling - for all threads of the process, at any time.  Until it is allowed, a wait
- * is one blocking look and reads no clock.
- */
+/* waiter_allow_polling - turns polling on or off for all threads of the process, at any time.
+ * While it is off, as at the start, a wait sleeps at once and reads no clock. */
 void waiter_allow_polling(bool allow);
 
-/*
- * waiter_await - looks until something has happened, or until one blocking look has returned.
- * Returns the processor time that went into polling, in ns.
- */
+/* waiter_await - waits for an event: may poll with the callback for a moment, and if that finds
+ * nothing, calls it once to block.  Returns the processor time spent polling, in ns. */
 int64_t waiter_await(struct waiter *, struct waiter_work, waiter_look *, void *arg);
 
 /* ---- the decisions of waiter_await; they read no clock and make no system call ---- */
@@ -76,18 +72,20 @@ int64_t waiter_await(struct waiter *, struct waiter_work, waiter_look *, void *a
 struct waiter_wait {
 	struct waiter_work work;
 	struct mono began, ended;
-	int64_t limit_ns;  /* from waiter_plan */
-	int64_t polled_ns; /* without away_ns */
-	int64_t away_ns;   /* for so long another thread had the processor; 0: none wanted it */
+	int64_t limit_ns;  /* how long this wait may poll; 0: it sleeps at once */
+	int64_t polled_ns; /* time spent polling, not counting time lost to another thread */
+	/* How long another thread had the processor after a yield; 0: none took it. */
+	int64_t away_ns;
 };
 
 /* waiter_plan - for how long a wait that begins now may poll; 0: it sleeps at once. */
 int64_t waiter_plan(const struct waiter *, struct waiter_work, struct mono now);
 
-/* waiter_yielded - a look and a yield took `ns`.  False: one more look, and the thread sleeps. */
+/* waiter_yielded - records that one poll with its sched_yield() took `ns`.  Returns false if the
+ * thread should poll only once more and then sleep. */
 bool waiter_yielded(struct waiter_wait *, int64_t ns);
 
-/* waiter_learn - the wait has ended. */
+/* waiter_learn - updates, from a finished wait, the scores that decide whether later waits poll. */
 void waiter_learn(struct waiter *, const struct waiter_wait *);
 
 #endif

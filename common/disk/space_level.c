@@ -16,7 +16,8 @@ enum space_rule
 space_rule(enum space_level level, enum space_use use)
 {
 	static const enum space_rule rules[SPACE_LEVELS][SPACE_USES] = {
-		/*		      message	    upkeep	request	      progress	  removal */
+		/* One row per level of free space, and one column per kind of write (enum
+		 * space_use): message, upkeep, request, progress, removal. */
 		[LEVEL_ROOMY] =	    { SPACE_GO,	    SPACE_GO,	SPACE_GO,     SPACE_GO,	  SPACE_GO },
 		[LEVEL_TIGHT] =	    { SPACE_GO,	    SPACE_GO,	SPACE_GO,     SPACE_GO,	  SPACE_GO },
 		[LEVEL_CLEARING] =  { SPACE_WAIT,   SPACE_WAIT, SPACE_GO,     SPACE_GO,	  SPACE_GO },

@@ -15,7 +15,7 @@ struct space_gauge { /* in bytes */
 	/* With less free space than this, derived data and garbage are removed sooner. */
 	uint64_t ample;
 	uint64_t margin;       /* free space below which no new messages are stored */
-	uint64_t reserve;      /* space left in the program's own reserve (common/reserve) */
+	uint64_t reserve;      /* what is left of the space set aside for writing on a full disk */
 	uint64_t for_removals; /* when free + reserve is below this, only removals may write */
 	bool is_clearing;      /* Removed data is about to give its space back. */
 };
@@ -23,7 +23,7 @@ struct space_gauge { /* in bytes */
 enum space_level { /* from most free space to least */
 	LEVEL_ROOMY,
 	LEVEL_TIGHT,
-	LEVEL_CLEARING, /* full, but not for long */
+	LEVEL_CLEARING, /* the disk is full, but removed data is about to free space */
 	LEVEL_FULL,
 	LEVEL_EXHAUSTED,
 };

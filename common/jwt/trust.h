@@ -47,14 +47,15 @@ enum trust_time { TRUST_NOW, TRUST_EARLIER };
 
 /*
  * trust_account - decodes an account JWT that a trusted operator has signed.  Its own times and its
- * body are not examined.  name: the account it must be for; empty: any.  0; -1.
+ * body are not examined.  name: the account it must be for; empty: any.  Returns 0, or -1 on error.
  */
 int trust_account(const struct trust *, enum trust_time, struct str name, struct str token,
     struct jwt *, struct arena *, struct err *);
 
 /*
  * trust_deletion - decodes a request to delete accounts and checks that the server may obey it.
- * fresh: it must not have expired, unlike one that is kept as the record of a deletion.  0; -1.
+ * fresh: it must not have expired, unlike one that is kept as the record of a deletion.  Returns 0,
+ * or -1 on error.
  */
 int trust_deletion(const struct trust *, struct str token, bool fresh, struct jwt *,
     struct strs *accounts, struct arena *, struct err *);

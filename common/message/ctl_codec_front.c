@@ -3,7 +3,7 @@
 
 #include "common/message/ctl_codec.h"
 
-/* ---- RETIRE, RETIRING ---- */
+/* ---- the request that the old front prepare for its replacement, and its reply ---- */
 
 static void
 put_retire(struct wr *out, const struct ctl_retire *m)
@@ -75,7 +75,7 @@ get_retiring(struct rd *in, struct ctl_retiring *m)
 }
 PLAIN(RETIRING, retiring)
 
-/* ---- READY, FIT, PARCEL, SOCKETS, PACKED, ADOPTED ---- */
+/* ---- control messages of the hand-over to the new front ---- */
 
 #define ONE_NUMBER(NAME, name, member)					\
 	static void							\

@@ -56,69 +56,84 @@ majority_of(unsigned members)
 enum group_verb {
 	/* ---- from natsd-js ---- */
 	/*
-	 * data: struct group_open.  Starts the group from its stored log or, without one, from the
-	 * given peers; a running group goes on, and only takes the id, GROUP_OBSERVER and the traffic
-	 * account.  The answer is STATUS, then everything committed above `index`.  An `index` beyond
-	 * the end of the log counts as 0.
+	 * Starts a group from its stored log or, without one, with the given peers.  data: struct
+	 * group_open.  A group that already runs only takes the new id, the option GROUP_OBSERVER
+	 * and the account for its Raft messages.  The answer is STATUS, then everything committed
+	 * above `index`.  An `index` beyond the end of the log counts as 0.
 	 */
 	GROUP_OPEN = 1,
-	/* data: the group's name; the group need not be open.  A leader hands over first. */
+	/* Deletes the group named in `data`, which need not be open.  A leader first hands over its
+	 * leadership. */
 	GROUP_DELETE,
 	/*
-	 * data: items of the types NORMAL and SNAPSHOT.  All are appended, in order and with nothing
-	 * between them, if this server leads in `term`; else none.  A leader that drops a proposal
-	 * for any reason steps down, so the items of a term have no gap.  index: 1 if no client reads
-	 * them from a follower, which may then hear of their commit up to 40 ms later.
+	 * Proposes items for the log.  data: items of the types NORMAL and SNAPSHOT.  All are
+	 * appended, in order and with nothing between them, if this server leads in `term`; else
+	 * none.  A leader that drops a proposal for any reason steps down, so the items of a term
+	 * have no gap.  index: 1 if no client reads them from a follower, which may then hear of
+	 * their commit up to 40 ms later.
 	 */
 	GROUP_PROPOSE,
-	/* index: bytes of `data` in COMMITTED that were consumed since the last CREDIT or OPEN.
-	 * Due after GROUP_CREDIT_BYTES: COMMITTED may stop when twice as much is unconsumed. */
+	/*
+	 * Flow control: natsd-js has consumed `index` more bytes of committed entries.  It must
+	 * report after GROUP_CREDIT_BYTES, since natsd-raft may stop sending entries when twice as
+	 * much is unconsumed.
+	 */
 	GROUP_CREDIT,
-	/* data: the state at the committed `index`.  Once it is durable the log may be cut there.
-	 * Members that catch up are given it.  It also tells natsd-raft that this server has all
-	 * that the last snapshot describes. */
+	/*
+	 * Gives natsd-raft a snapshot: `data` is the state at the committed `index`.  Once it is
+	 * durable, the entries up to there may be dropped, and members that lag get the snapshot
+	 * instead.  The frame also confirms that this server has all messages that the previous
+	 * snapshot covers.
+	 */
 	GROUP_COMPACT,
-	/* index: 1 or 0.  An observer votes and replicates, and never campaigns; a leader hands over. */
+	/* Makes this server an observer (index 1) or ends that (index 0).  An observer votes and
+	 * replicates but never campaigns; if it leads, it hands the leadership over. */
 	GROUP_OBSERVE,
-	/* index: a token, rising.  READ_OK returns it once a majority has confirmed, after this frame,
-	 * that this server leads in `term`; it covers all lower tokens. */
+	/*
+	 * Asks a majority to confirm that this server still leads in `term`, for a linearizable
+	 * read.  `index` is a rising request number.  The reply, GROUP_READ_OK, returns it and also
+	 * answers all lower numbers.
+	 */
 	GROUP_READ,
 
 	/* These have no answer but the STATUS that follows from them, and are ignored when the rules
 	 * of the protocol refuse them.  index: a peer id. */
-	GROUP_STEP_DOWN, /* hands leadership to that peer; 0: to any member */
+	GROUP_STEP_DOWN, /* hands leadership to the peer whose id is in `index`; 0: to any member */
 	GROUP_ADD_PEER,
 	GROUP_REMOVE_PEER,
 	/* Removes lost members from a GROUP_MANAGED group without a leader.  data: their ids;
 	 * index: 1 if no other server is assigned. */
 	GROUP_EVICT,
-	/* Ends GROUP_JOINING.  data: the assigned peers, which count as the members until a log
-	 * names them. */
+	/* Tells a server that joined without a vote (GROUP_JOINING) which peers are assigned to the
+	 * group.  data: their ids, which count as the members until a log names the members. */
 	GROUP_JOINED,
-	GROUP_RESCUE, /* index: the quorum for the next five minutes */
+	GROUP_RESCUE, /* lowers the quorum to `index` for five minutes, after a majority was lost */
 	GROUP_RESIZE, /* index: the expected size of a meta group that does not know all peers yet */
 
 	/* ---- from natsd-raft ---- */
 	GROUP_READY,
 	/*
-	 * data: struct group_status.  At once when anything but `commit`, `last`, `match` or
-	 * PEER_CURRENT has changed; for those at most every 100 ms, and after the last change.
-	 * index, of a leader: when it took over from another server, in ns of the monotonic clock.
-	 * 0: no other has led since the group was founded.  An orderly restart of natsd-raft keeps
-	 * the time.
+	 * Reports a group's state; data: struct group_status.  Changes are sent at once, except
+	 * those of `commit`, `last`, `match` and PEER_CURRENT, which are sent at most every 100 ms.
+	 * On a leader, `index` is when it took over from another server, in monotonic ns, or 0 if
+	 * no other has led the group.  An orderly restart of natsd-raft keeps that time.
 	 */
 	GROUP_STATUS,
 	/*
-	 * One for each committed `index`, in order.  data: its items; other types than NORMAL and
-	 * SNAPSHOT may be among them.  Where the log was cut, one frame with the index of the snapshot
-	 * and a single SNAPSHOT item stands for everything up to there.  The commit index of the meta
-	 * group is stored, without a sync of its own, so that it is replayed without a leader.
+	 * Delivers the committed entry at `index`; entries come in order.  data: its items; other
+	 * types than NORMAL and SNAPSHOT may be among them.  Where the log was cut, one frame with
+	 * the index of the snapshot and a single SNAPSHOT item stands for everything up to there.
+	 * The commit index of the meta group is stored, without a sync of its own, so that it is
+	 * replayed without a leader.
 	 */
 	GROUP_COMMITTED,
 	GROUP_READ_OK,
-	/* About once a second, and after each election that this server wins; without an id.  data: for each server, its
-	 * peer id u64 and when anything last came from it, i64 of the monotonic clock.  index: the time on that clock up to
-	 * which STATUS has reported all such elections; 0 from releases up to 1.1.0. */
+	/*
+	 * Reports when the other servers were last heard.  Sent without a group id, about once a
+	 * second and after each election that this server wins.  data: for each server, its peer id
+	 * (u64) and that time (i64, monotonic ns).  index: the time up to which GROUP_STATUS has
+	 * reported all elections won; 0 from releases up to 1.1.0.
+	 */
 	GROUP_CONTACTS,
 
 	/* ---- more from natsd-js ---- */
@@ -128,7 +143,8 @@ enum group_verb {
 	 * lost.
 	 */
 	GROUP_PRUNE,
-	/* data: the bytes of one NORMAL item, for the leader on another server.  It may get lost. */
+	/* Forwards a proposal to the leader on another server; it may get lost.  data: the bytes of
+	 * one ITEM_NORMAL. */
 	GROUP_FORWARD,
 
 	/* Data above group_piece_bytes() travels in pieces; index: the offset of this one.  A frame without
@@ -139,9 +155,13 @@ enum group_verb {
 	/* From natsd-raft, in place of the first STATUS: the stored log is another server's (see
 	 * GROUP_UNPROVEN). */
 	GROUP_FOREIGN,
-	/* From natsd-raft, with CONTACTS.  index: the budget of all logs, in bytes.  term: coding_keys_id() if all its files
-	 * have that key, else 0.  data: for each server, its peer id u64,
-	 * and a lower bound and the estimate of the offset to its clock, i64 each (server_clock.h). */
+	/*
+	 * Server-wide figures that natsd-raft sends with each GROUP_CONTACTS.
+	 * index: the bytes that all logs together may use.
+	 * term: the id of the encryption key if all log files use that key, else 0.
+	 * data: for each server, its peer id (u64), then a lower bound and an estimate of how far
+	 * our clock is ahead of its clock (i64 each, ns).
+	 */
 	GROUP_MEASURES,
 
 	/* From natsd-js: the meta group assigns no stream as of the applied `index`, so the server
@@ -160,7 +180,8 @@ group_piece_bytes(int64_t ring_bytes)
 	return (ring_bytes < 32 << 20 ? (size_t)ring_bytes / 8 : (size_t)4 << 20);
 }
 
-/* group_pieces_add - 0; -1: no memory, or the piece does not continue the others. */
+/* group_pieces_add - appends a piece of data that was split over several frames.  Returns 0, or -1
+ * if memory is lacking or `offset` does not continue the earlier pieces. */
 int group_pieces_add(struct buf *, uint64_t offset, struct str piece);
 
 /* ---- items, as in an entry of nats-server: | 1 + length u32 | type u8 | bytes | ---- */
@@ -175,7 +196,8 @@ group_item_head(struct wr *out, unsigned type, size_t bytes)
 	wr_u8(out, (uint8_t)type);
 }
 
-/* group_item_next - false: the end, or a malformed item, which makes the cursor short. */
+/* group_item_next - reads the next item of an entry.  Returns false at the end, or for a malformed
+ * item, which also sets the reader's error flag. */
 bool group_item_next(struct rd *, unsigned *type, struct str *bytes);
 
 /* ---- OPEN ---- */
@@ -200,7 +222,7 @@ struct group_open {
 	uint32_t traffic_account; /* the account in which the Raft messages travel */
 	uint32_t options;
 	uint32_t size;	  /* expected members, at least as many as there are peers */
-	struct str peers; /* PEER_ID_BYTES each, this server among them */
+	struct str peers; /* the members' ids, PEER_ID_BYTES each, including this server's */
 };
 
 /* ---- STATUS ---- */
@@ -220,8 +242,10 @@ enum group_state { /* bits */
 	GROUP_WANTS_SNAPSHOT = 128,
 	/* A member that the leader needs has no room in its log, so new messages should wait. */
 	GROUP_CONGESTED = 256,
-	GROUP_REFUSES = 512, /* the congestion has lasted, so new messages should be refused */
-	GROUP_LACKS_MEMORY = 1024,  /* the congestion is for lack of memory, not of disk space */
+	/* The logs have lacked room for too long, so new messages should be refused. */
+	GROUP_REFUSES = 512,
+	/* With GROUP_CONGESTED or GROUP_REFUSES: the logs lack memory, not disk space. */
+	GROUP_LACKS_MEMORY = 1024,
 	/* The server is shutting down, so natsd-js should answer its clients and send STEP_DOWN. */
 	GROUP_LEAVING = 2048,
 };
@@ -230,8 +254,11 @@ enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIV
 	PEER_MEMBER = 1,  /* the peer has a vote; without this bit it only replicates */
 	PEER_LIVE = 2,	  /* the peer was heard in this group within the last 3 s */
 	PEER_CURRENT = 4, /* live, and not being caught up */
-	/* This peer's lack of room congests the group.  If no peer has the bit, the cause is that
-	 * the leader cannot compact until more members have stored all messages. */
+	/*
+	 * New messages are held up because this peer has no room in its log.  If no peer has the
+	 * bit, the cause is that the leader cannot compact until more members have stored all
+	 * messages.
+	 */
 	PEER_LACKS_CREDIT = 8,
 };
 
@@ -249,7 +276,7 @@ struct group_status {
 	uint64_t snapshot; /* index of the latest snapshot; 0: none */
 	uint32_t size, quorum;
 	uint32_t state;
-	struct str peers; /* group_peer_encode for each, this server included */
+	struct str peers; /* all peers including this server, each encoded by group_peer_encode() */
 };
 
 /* The encoders write the fixed fields and then `peers`, to which the caller may append.  The decoders

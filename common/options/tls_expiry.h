@@ -1,8 +1,8 @@
 /*
- * tls_expiry - the option tls_expiries, which the supervisor makes and /metrics shows.  It has a line
- * for each file of certificates in each kind of tls block:
- *
- *	block TAB kind TAB file TAB seconds LF
+ * tls_expiry - parses the list of certificate expiry times that /metrics shows.  The supervisor
+ * computes it and passes it on as text, in the option tls_expiries.  There is one line for each
+ * certificate or CA file in each kind of tls block of the configuration, with the fields of struct
+ * tls_expiry separated by tabs.
  */
 #ifndef COMMON_OPTIONS_TLS_EXPIRY_H
 #define COMMON_OPTIONS_TLS_EXPIRY_H
@@ -11,11 +11,12 @@
 #include "common/base/str.h"
 
 struct tls_expiry {
-	struct str block; /* "tls", "cluster.tls", ... */
+	/* The configuration block that names the file: "tls", "cluster.tls", . */
+	struct str block;
 	struct str kind;  /* "certificate" or "ca" */
 	struct str file;
-	/* Expiry in seconds since the epoch: of the first certificate of a chain to expire, or for
-	 * a CA file as tls_files_authorities_until() computes it. */
+	/* Expiry in seconds since the epoch: the earliest in a certificate chain or, for a CA file,
+	 * that of the CAs in use (see tls_files_authorities_until()). */
 	int64_t at_s;
 };
 

@@ -1,6 +1,7 @@
 /*
- * Moves pages out of the reserve: into the real file that they belong to, or, with the rest of that
- * file, into the disk space of another file that is being removed.
+ * Moves pages out of the reserve (the file that takes writes while the disk is full): into the real
+ * file that they belong to, or, with the rest of that file, into the disk space of another file
+ * that is being removed.
  *
  * For crash safety, a real file is changed only where the reserve's durable table still overrides
  * it, and is synced before the table drops those pages.
@@ -182,8 +183,11 @@ may_fit(struct reserve *r, const struct held_file *f)
 	return (disk_space(r->below, r->top, &room) != 0 || room >= MAX((uint64_t)f->pages * DISK_PAGE, f->kind == HELD_REMOVED ? 0 : 1));
 }
 
-/* Writes `f` out of the reserve.  Returns 1 if the caller should drop it from the table; 0 if it is
- * no longer there, or is the guard file, which goes last; -1 on error. */
+/*
+ * Writes `f` out of the reserve.  Returns 1 if the caller should drop it from the table; 0 if it is
+ * no longer there, or is the file that locks out other programs (options.guard), which goes last;
+ * -1 on error.
+ */
 static int
 prepare_drop(struct reserve *r, struct held_file *f)
 {
@@ -195,9 +199,9 @@ prepare_drop(struct reserve *r, struct held_file *f)
 }
 
 /*
- * Drains up to DROP_MOST files, starting at `f`, with one commit; a failure does not stop the
- * others.  Releases the caller's reference to `f`, and returns the next file with a reference,
- * since a commit frees unreferenced files.
+ * Moves up to DROP_MOST files out of the reserve, starting at `f`, with one commit of its table; a
+ * failure does not stop the others.  Releases the caller's reference to `f`, and returns the next
+ * file with a reference, since a commit frees unreferenced files.
  */
 static struct held_file *
 drain_some(struct reserve *r, struct held_file *f, int *error)

@@ -1,8 +1,9 @@
 /*
- * The open handles, and the files that the reserve knows.
+ * Tracks the open handles, and the files with data in the reserve, the space set aside for writes
+ * on a full disk.
  *
- * Any write may be the one that finds the disk full, so each handle has its path.  When a file gets pages in the reserve, all its
- * handles share one struct held_file from then on.
+ * Any write may be the one that finds the disk full, so each handle has its path.  When a file gets
+ * pages in the reserve, all its handles share one struct held_file from then on.
  */
 #include "config.h"
 
@@ -55,7 +56,8 @@ file_add(struct reserve *r, const struct reserve_path *path)
 	return (f);
 }
 
-/* Returns the handle that the caller has to close, or -1. */
+/* Drops a reference to the file.  After the last one, returns its handle on the underlying disk,
+ * which the caller must close; otherwise -1. */
 static int
 file_leave(struct held_file *f)
 {
@@ -153,7 +155,7 @@ handles_move(struct reserve *r, const struct reserve_path *from, const struct re
 	return (found);
 }
 
-/* ---- held files ---- */
+/* ---- files that the reserve tracks (struct held_file) ---- */
 
 struct held_file *
 held_find(struct reserve *r, const struct reserve_path *path)

@@ -3,6 +3,7 @@
  * page of the real file.
  *
  * A page is copied to the reserve with its current content, and synced before the table lists it.
+ * The reserve is a file set aside for writes on a full disk (reserve.h).
  */
 #include "config.h"
 
@@ -55,7 +56,7 @@ held_size(struct reserve *r, struct held_file *f, uint64_t *bytes)
 	return (0);
 }
 
-/* What the real file lacks reads as zeros. */
+/* Reads from the file on the underlying disk; bytes that it lacks read as zeros. */
 static int
 read_real(struct reserve *r, struct held_file *f, uint8_t *to, size_t n, uint64_t at)
 {
@@ -170,7 +171,7 @@ held_take_pages(struct reserve *r, struct held_file *f, uint64_t from, uint64_t 
 	if (missing == 0)
 		return (0);
 	reserve_update_status(r);
-	/* A commit frees the slots of released pages. */
+	/* If space is short, commit the reserve's table: only then can released pages be reused. */
 	if ((uint64_t)missing * DISK_PAGE > r->free_bytes && table_commit(r) != 0)
 		return (-1);
 	if ((uint64_t)missing * DISK_PAGE > r->free_bytes)

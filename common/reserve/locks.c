@@ -1,4 +1,5 @@
-/* The locks by which one thread changes the reserve while others read it; see reserve_priv.h. */
+/* The locks by which one thread changes the reserve (space set aside for a full disk) while others
+ * read it; see reserve_priv.h. */
 #include "config.h"
 
 #include "common/disk/bounded_read.h"

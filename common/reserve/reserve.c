@@ -1,5 +1,7 @@
-/* The reserve's struct disk_ops.  Each call passes through to the underlying disk, unless the
- * reserve holds part of the file or that disk is full. */
+/*
+ * The disk operations of the reserve, a file set aside for writes on a full disk.  Each call passes
+ * through to the underlying disk, unless the reserve holds part of the file or that disk is full.
+ */
 #include "config.h"
 
 #include <stdlib.h>
@@ -17,7 +19,7 @@ concerns_reserve(struct reserve *r, int dir, const struct reserve_path *path)
 	return (handle_file(r, dir) != NULL || held_exists(r, path));
 }
 
-/* ---- names ---- */
+/* ---- opening, removing and renaming ---- */
 
 /* Tries to open on the underlying disk.  Returns 0 with the result in *handle, or 1 if the file
  * must be opened through the reserve. */
@@ -79,8 +81,11 @@ op_mkdir(struct disk *disk, int dir, const char *name)
 	return (work_end(r, names_mkdir(r, &path)));
 }
 
-/* The fast path first detaches the file's handles from the path, so that a write in another thread
- * cannot move the file into the reserve while it is being removed. */
+/*
+ * Removes a file or folder.  If the reserve is not involved, the file's handles are first detached
+ * from the path, so that a write in another thread cannot move the file into the reserve while it
+ * is being removed.
+ */
 static int
 op_unlink(struct disk *disk, int dir, const char *name, bool is_dir)
 {

@@ -1,6 +1,5 @@
-/*
- * The reserve's own file: its size, and the change between unused and in use.
- */
+/* Sizes the reserve file, which is set aside for writes on a full disk, and switches it between
+ * unused and in use. */
 #include "config.h"
 
 #include <sys/param.h>
@@ -38,7 +37,7 @@ guard_path(const struct reserve *r)
 }
 
 /* The bytes left for data in a reserve of this size, after the two copies of the table and one page
- * for the content of the file options.guard. */
+ * for the saved content of the guard file (see struct reserve_options). */
 static uint64_t
 usable_bytes(uint64_t bytes)
 {
@@ -82,7 +81,8 @@ reserve_status(struct disk *disk)
 
 /* ---- resizing the reserve file ---- */
 
-/* Pseudo-random bytes: zeros take no space on a file system that compresses or deduplicates. */
+/* Fills a range of the file with pseudo-random bytes, because zeros take no space on a file system
+ * that compresses or deduplicates. */
 static int
 fill(struct disk *disk, int handle, uint64_t from, uint64_t to)
 {
@@ -103,8 +103,9 @@ fill(struct disk *disk, int handle, uint64_t from, uint64_t to)
 }
 
 /*
- * Returns the new size.  Allocating is far quicker than writing, but a file system that compresses may accept it without setting
- * space aside.
+ * Enlarges the reserve file towards `to` bytes, and returns the size reached.  Allocating is far
+ * quicker than writing, but a file system that compresses may accept it without setting space
+ * aside.
  */
 static uint64_t
 grow(struct reserve *r, int handle, uint64_t from, uint64_t to)
@@ -122,8 +123,8 @@ grow(struct reserve *r, int handle, uint64_t from, uint64_t to)
 	return (fill(r->below, handle, from, to) == 0 ? to : from);
 }
 
-/* Truncates the file to the size that was really reached, since a failed growth may leave a hole
- * that reserves no space. */
+/* Resizes the reserve file.  It is truncated to the size that was really reached, since a failed
+ * growth may leave a hole that reserves no space. */
 static int
 resize_open_file(struct reserve *r, int handle, uint64_t bytes)
 {
@@ -221,8 +222,8 @@ open_file(struct reserve *r, const char *name)
 	return (r->handle < 0 ? -1 : 0);
 }
 
-/* Writes an empty table before the rename, so that a file named RESERVE_FILE_IN_USE always has a
- * valid one. */
+/* Opens the reserve file and renames it to mark it as in use.  Writes an empty table before the
+ * rename, so that a file named RESERVE_FILE_IN_USE always has a valid one. */
 static int
 take_into_use(struct reserve *r)
 {

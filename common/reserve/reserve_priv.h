@@ -35,7 +35,7 @@ enum held_kind {
 };
 
 struct held_file {
-	/* Guarded by `names`. */
+	/* The following members are protected by the mutex `names` of struct reserve. */
 	TAILQ_ENTRY(held_file) link;
 	struct reserve_path path;
 	bool has_name;	/* false: it was removed or replaced, and stays only for its open handles */
@@ -87,7 +87,8 @@ struct reserve {
 	uint64_t serial;       /* serial number of the last table written */
 	unsigned durable_copy; /* which copy, 0 or 1, has the last table known to be durable */
 	bool is_table_outdated;
-	_Atomic bool owes_commit; /* the next sync of any file must commit the table */
+	/* The reserve's table has changes that the next sync of any file must make durable. */
+	_Atomic bool owes_commit;
 	/* The file options.guard has been replaced on disk, so programs that do not know the
 	 * reserve refuse the store. */
 	bool is_guarded;

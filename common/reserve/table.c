@@ -1,6 +1,6 @@
 /*
- * The table at the start of the reserve says which pages belong to which file
- * (natsd-js/store/FORMAT, section 12).
+ * The table at the start of the reserve, the file that takes writes on a full disk, says which
+ * pages belong to which file (natsd-js/store/FORMAT, section 12).
  *
  * There are two copies.  A commit writes the copy that may be outdated, syncs it, and then writes
  * the other, so a power cut leaves a whole table and damage to one copy loses nothing.
@@ -46,7 +46,8 @@ encoded_bytes(const struct reserve *r)
 	return (bytes);
 }
 
-/* Keeps back room for two more file entries, which a rename may add. */
+/* Returns how many more pages the reserve's table can list.  Keeps back room for two more file
+ * entries, which a rename may add. */
 uint32_t
 table_room(const struct reserve *r)
 {
@@ -155,7 +156,11 @@ clear_page(struct reserve *r, uint32_t slot)
 	return (disk_write_all(r->below, r->handle, zeros, sizeof(zeros), (uint64_t)slot * DISK_PAGE));
 }
 
-/* Released pages are overwritten, since they may hold an erased message or one without the current key. */
+/*
+ * Updates the states of the reserve's pages once a new table is durable.  Released pages are zeroed
+ * and become free; they may hold an erased message, or one that is not encrypted with the current
+ * key.
+ */
 static void
 settle_slots(struct reserve *r)
 {
@@ -219,8 +224,8 @@ table_drop(struct reserve *r, struct held_file *const *files, unsigned count)
 	return (result != 0 ? -1 : table_commit(r));
 }
 
-/* Zeroes the room of both copies first: a table from an earlier use of the reserve may be anywhere
- * in it. */
+/* Writes an empty table into the reserve.  The space for both copies of the table is zeroed first,
+ * since it may still hold a table from an earlier use. */
 int
 table_begin(struct reserve *r)
 {
@@ -283,8 +288,8 @@ read_copy(struct reserve *r, uint64_t at, struct copy *c)
 	return (got < 0 ? -1 : 0);
 }
 
-/* The first copy gives the offset of the second.  If it is damaged, every possible offset
- * is tried. */
+/* Reads both copies of the reserve's table.  The first copy gives the offset of the second.  If it
+ * is damaged, every possible offset is tried. */
 static int
 read_copies(struct reserve *r, struct copy copies[2])
 {

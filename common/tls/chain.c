@@ -19,7 +19,7 @@ struct search {
 	uint32_t usage;
 	bool ignores_dates;
 	int tried;
-	int error; /* why the last candidate failed */
+	int error; /* X509_V_ERR_* code with which the last certificate tried was rejected */
 };
 
 static bool
@@ -180,7 +180,8 @@ extends_path(struct search *s, X509 *issuer, bool anchor)
 
 /* ---- the search ---- */
 
-/* Any policy will do, but an authority may demand that there is one. */
+/* Checks the X.509 certificate policies of the path.  Any policy is accepted, but a CA may require
+ * that there is one. */
 static bool
 meets_policies(struct search *s)
 {
@@ -196,7 +197,8 @@ meets_policies(struct search *s)
 	return (met || fail(s, X509_V_ERR_NO_EXPLICIT_POLICY));
 }
 
-/* These checks can be slow, so they wait until an anchor vouches for the whole path. */
+/* Checks the name constraints and policies of the certificate path.  That can be slow, so it is
+ * done only once the path ends in a trusted certificate. */
 static bool
 meets_constraints(struct search *s)
 {
@@ -206,7 +208,10 @@ meets_constraints(struct search *s)
 	return (meets_policies(s));
 }
 
-/* Depth first, anchors before the client's intermediates.  True: s->path ends in an anchor. */
+/*
+ * Extends the certificate path with issuers until it ends in a trusted certificate (anchor), and
+ * returns whether it does.  Searches depth first, trying anchors before the peer's intermediates.
+ */
 static bool
 complete_path(struct search *s)
 {
@@ -253,7 +258,8 @@ tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *
 		.usage = of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT, .ignores_dates = seconds_left == NULL,
 		.error = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT };
 
-	ERR_set_mark(); /* a candidate that fails is no error of the handshake */
+	/* Errors from issuers that are tried and rejected must not fail the handshake. */
+	ERR_set_mark();
 	if (s.path == NULL || sk_X509_push(s.path, leaf) <= 0) {
 		s.error = X509_V_ERR_OUT_OF_MEM;
 	} else if (is_valid(&s, leaf, false) && (contains(anchors, leaf) || complete_path(&s))) {

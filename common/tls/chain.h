@@ -23,10 +23,11 @@
 #define TLS_SECURITY_LEVEL 1
 
 /*
- * tls_chain_verify - `shown` is what the client sent.  X509_V_OK, and *seconds_left tells when the
- * first certificate of the path expires; else an X509_V_ERR_* code.  Any thread.
- * On success *path, from the leaf to the anchor, is the caller's.  A chain `of_server` must allow
- * server authentication instead.  Without `seconds_left`, no date is examined.
+ * tls_chain_verify - verifies that `leaf` leads to one of the trusted `anchors`, through the
+ * certificates that the peer sent (`shown`).  Returns X509_V_OK or an X509_V_ERR_* code.  On
+ * success the caller owns *path, from the leaf to the anchor, and *seconds_left is the time to its
+ * earliest expiry.  If seconds_left is NULL, dates are not checked.  With `of_server` the chain
+ * must allow server authentication, otherwise client authentication.  Any thread.
  */
 int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
     bool of_server, int64_t *seconds_left, STACK_OF(X509) **path);

@@ -85,7 +85,7 @@ send_request(int fd, struct key_op *op)
 	return (sent < 0 ? -1 : 0);
 }
 
-/* Skips replies to earlier requests. */
+/* Waits for the keeper's reply to request `number`, skipping replies to earlier requests. */
 static size_t
 await_reply(int fd, uint64_t number, struct key_reply *reply)
 {
