@@ -81,7 +81,8 @@ add_syntax_error(struct buf *out, struct str sentence)
 	(void)buf_add(out, "\n", 1);
 }
 
-/* The parser stops at its first error, which may quote several lines. */
+/* Appends the configuration parser's error, with values redacted.  There is only one, but it may
+ * quote several lines. */
 static void
 add_parse_error(struct buf *out, const struct conf_failure *at, struct str text)
 {
@@ -160,7 +161,8 @@ changes_keys_of_store(const struct options *old, const struct options *next)
 	    (options_change_key(old, next) || strcmp(old->js_prev_key, next->js_prev_key) != 0));
 }
 
-/* Only natsd-js knows whether a rotation still needs the previous key.  It is offered the running options with the new keys. */
+/* Asks whether a reload would accept the new encryption keys, by offering the running options with
+ * only the keys changed.  Only natsd-js knows whether stored data still needs the previous key. */
 static int
 ask_about_keys(struct plan *p, struct err *e)
 {

@@ -65,7 +65,8 @@ printable(const char *text, char *out, size_t size)
 	return ((struct str){ out + 1, n - 2 });
 }
 
-/* For the exit status and in JSON, turning JetStream on or off counts as a restart of it. */
+/* Returns the words for a change's effect.  Only this text tells starting or stopping JetStream
+ * from restarting it; the exit status and the JSON output do not. */
 static const char *
 effect_text(const struct plan *p, enum change_effect effect)
 {

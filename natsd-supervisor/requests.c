@@ -29,13 +29,15 @@
 #define LOG_WAIT_MS 1000
 #define PLAN_PART_MAX 1024
 #define PLAN_TEXT_MAX ((size_t)256 << 20)
-#define PLAN_SEND_MS 30000 /* how long the server waits for the command to read more of a plan */
+/* How long the server waits for the --signal command to read more output of a reload's dry run. */
+#define PLAN_SEND_MS 30000
 /* Bytes of a failure's reason, so that the reply has room for the programs' names. */
 #define UPGRADE_REASON_MAX 300
 
 struct requests {
 	struct server *server;
-	struct event *readable; /* not pending while a request is under way */
+	/* The event for incoming requests; disabled while one is being handled. */
+	struct event *readable;
 	int signals;
 	int requester; /* socket to the command that waits for the outcome; -1: none */
 	enum role restarting;
@@ -51,8 +53,10 @@ struct requests {
 
 	struct plan plan;
 	bool plan_as_json;
-	struct event *plan_retry; /* timer that retries the plan while a reload is under way */
-	struct buf plan_text;	  /* sent to the command before `outcome` */
+	/* Timer that retries a dry run of a reload (a plan) while a real reload is under way. */
+	struct event *plan_retry;
+	/* Output of a reload's dry run; sent to the --signal command before the final reply. */
+	struct buf plan_text;
 	size_t plan_sent;
 };
 
@@ -119,7 +123,11 @@ compare_installations(const char *servers)
 		    "not from that of this command\n", servers);
 }
 
-/* All of a plan is read before any is printed, so that a pager does not hold up the server's next request. */
+/*
+ * Receives the server's reply to a --signal command; returns its length, or -1.  The output of a
+ * reload's dry run may precede it, and is printed only when complete, so that a pager does not hold
+ * up the server's next request.
+ */
 static ssize_t
 receive_outcome(int fd, char outcome[OUTCOME_MAX + 2])
 {
@@ -184,7 +192,8 @@ on_log_check(evutil_socket_t fd, short what, void *arg)
 		deliver_outcome(r);
 }
 
-/* False: the socket is full. */
+/* Sends the remaining output of a reload's dry run to the --signal command.  Returns false if the
+ * socket is full, so that the caller has to try again. */
 static bool
 send_plan_text(struct requests *r)
 {
@@ -392,7 +401,8 @@ begin_plan(struct requests *r, bool json)
 	try_plan(-1, 0, r);
 }
 
-/* False: no command waits with this request. */
+/* Connects to the socket on which a --signal command awaits the outcome of `request`.  Returns
+ * false if no command listens there. */
 static bool
 connect_requester(struct requests *r, const char *request, int token)
 {

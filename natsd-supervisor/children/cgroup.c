@@ -20,7 +20,7 @@ struct controller {
 	limit_fn *v1, *v2;
 };
 
-/* ---- one group ---- */
+/* ---- the limit of one cgroup ---- */
 
 /* Parses word number `word`, counted from 0, of the file's first line.  A missing file, "max" and
  * -1 all mean no limit. */
@@ -76,7 +76,7 @@ processors_v2(const char *dir)
 	return (thousandths(read_number(dir, "cpu.max", 0), read_number(dir, "cpu.max", 1)));
 }
 
-/* ---- all groups ---- */
+/* ---- the lowest limit of all our cgroups ---- */
 
 static uint64_t
 least_above(const char *root, const char *hierarchy, struct str group, limit_fn *limit_of)

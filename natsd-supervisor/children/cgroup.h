@@ -17,7 +17,7 @@
 /* cgroup_memory - the memory limit, in bytes. */
 uint64_t cgroup_memory(const char *membership, const char *root);
 
-/* cgroup_quota - processor time, in thousandths of a processor. */
+/* cgroup_quota - the CPU limit, in thousandths of a processor. */
 uint64_t cgroup_quota(const char *membership, const char *root);
 
 /* cgroup_processors - how many of the cores a quota lets us use, rounded up. */

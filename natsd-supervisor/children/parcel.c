@@ -113,7 +113,8 @@ parcel_taken(struct parcel *p)
 	return (0);
 }
 
-/* A front may have set SO_LINGER, with which the last close would block. */
+/* Closes the sockets and the saved state that were held for the next front.  SO_LINGER, which a
+ * front may have set, is turned off so that close() cannot block. */
 void
 parcel_drop(struct parcel *p)
 {

@@ -29,7 +29,8 @@ bool parcel_has_descriptors(uint32_t sockets, int any);
  * 0, or -1 if out of memory. */
 int parcel_open(struct parcel *, int image, uint32_t most_sockets);
 
-/* parcel_announce - sends PARCEL, to the old front or to a successor.  0; -1. */
+/* parcel_announce - sends the shared memory for the connections' state (a PARCEL message) to the
+ * old or the new front.  Returns 0, or -1 on error. */
 int parcel_announce(const struct parcel *, struct ctl *, struct err *);
 
 /*

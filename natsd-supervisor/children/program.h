@@ -34,7 +34,8 @@ file_id_equal(struct file_id a, struct file_id b)
 	return (a.dev == b.dev && a.ino == b.ino);
 }
 
-/* program_open_own - our own executable, and the path where it was installed.  0; -1. */
+/* program_open_own - opens our own executable, and finds the path where it was installed.  Returns
+ * 0, or -1 on error. */
 int program_open_own(struct program *, struct err *);
 
 /* program_started_as - the absolute path by which we were started, with symbolic links unresolved.

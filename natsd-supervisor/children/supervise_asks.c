@@ -1,4 +1,5 @@
-/* supervise_asks - questions of the front whose answers need the disk. */
+/* supervise_asks - answers the front's requests that need file access: resource usage, outdated
+ * executables, and the credentials of leaf connections. */
 #include "config.h"
 
 #include <fcntl.h>
@@ -35,8 +36,11 @@ on_surveyed(void *ctx)
 	memcpy(v->known, v->found, sizeof(v->known));
 }
 
-/* Checks in the background which executables are installed; replies use the previous result.
- * Skipped during a restart, when another thread may be writing `installation`. */
+/*
+ * Starts a background check of which executables are installed, to find outdated programs.  The
+ * previous result is used until it ends.  Skipped during a restart, when another thread may be
+ * writing s->installation.
+ */
 static void
 begin_survey(struct supervise *s)
 {
@@ -62,7 +66,8 @@ is_outdated(const struct program *running, struct file_id installed)
 	return (installed.ino != 0 && !file_id_equal(running->id, installed));
 }
 
-/* The keeper's executable is the supervisor's. */
+/* Returns the ROLE_* bits of the programs whose installed executable is not the one running.  The
+ * supervisor is compared with the keeper's entry, since they share an executable. */
 static uint32_t
 outdated_roles(const struct supervise *s)
 {

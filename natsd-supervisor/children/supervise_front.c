@@ -114,14 +114,15 @@ clients_to_close(const struct front_change *c)
 	return (c->counts.clients - (c->is_reset || is_obstructed(c) ? 0 : c->counts.keepable));
 }
 
-/* Either all links are kept, or no connection is. */
+/* Returns how many links the replacement of the front would close: all of them or none. */
 static uint32_t
 links_to_close(const struct front_change *c)
 {
 	return (c->is_reset || is_obstructed(c) || c->counts.keepable_links < c->counts.links ? c->counts.links : 0);
 }
 
-/* Connections still in their handshake count too: they may be established by the hand-over. */
+/* Returns the most sockets that the old front may hand over.  Connections still in their handshake
+ * count too: they may be established by the hand-over. */
 static uint32_t
 most_sockets(const struct ctl_retiring *n)
 {
@@ -151,7 +152,8 @@ could_close_any(const struct front_change *c)
 	return (clients_to_close(c) + links_to_close(c) > 0 || c->counts.has_stalled_devices);
 }
 
-/* False: the restart has ended. */
+/* Whether the front's replacement may continue.  If not, as when an upgrade would close
+ * connections, this function ends the restart. */
 static bool
 may_go_on(struct supervise *s)
 {
@@ -169,8 +171,8 @@ may_go_on(struct supervise *s)
 	return (true);
 }
 
-/* Checks the memory limit first: beyond a cgroup's limit the allocation would not fail, but get a
- * process killed. */
+/* Allocates the shared memory for the connections' state during a hand-over.  Checks the memory
+ * limit first: beyond a cgroup's limit the allocation would not fail, but get a process killed. */
 static void
 reserve(void *ctx)
 {
@@ -235,7 +237,8 @@ find_obstacle(struct supervise *s)
 		err_set(&c->obstacle, "memory is still being reserved for an earlier attempt");
 }
 
-/* Replaces unprintable characters in the front's text, which goes to the operator's terminal. */
+/* Stores the old front's connection counts.  Replaces unprintable characters in the front's text,
+ * which goes to the operator's terminal. */
 static void
 take_counts(struct front_change *c, const struct ctl_retiring *counts)
 {
@@ -299,7 +302,8 @@ front_progresses(struct supervise *s, const struct supervised *sd)
 		set_deadline(s, step_timeout_ms());
 }
 
-/* Our copies of the sockets are closed only after SERVE is sent, since clients are waiting. */
+/* Handles the new front's report that it has adopted the connections, and tells it to serve.  Our
+ * copies of the sockets are closed only afterwards, since clients are waiting. */
 int
 front_adopted(struct supervise *s, const struct ctl_adopted *m)
 {
@@ -341,7 +345,7 @@ front_change_end(struct supervise *s)
 	parcel_drop(&s->parcel);
 }
 
-/* ---- the reply ---- */
+/* ---- telling the operator what became of the connections ---- */
 
 static const char *
 plural(uint32_t n)

@@ -87,7 +87,8 @@ keeper_drop_ocsp(struct ocsp_dirs *dirs, const struct ocsp_dirs *kept)
 		close_fd(&dirs->staples.fd);
 }
 
-/* Returns whether a running keeper has to be replaced. */
+/* Switches to new OCSP cache directories.  Returns whether they changed, in which case a running
+ * keeper has to be replaced. */
 static bool
 use_ocsp(struct keeper_parts *k, const struct ocsp_dirs *next)
 {

@@ -260,7 +260,8 @@ proceed(struct supervise *s)
 		begin_trial(s);
 		return;
 	}
-	/* A program that does not run only gets its executable, for a later reload. */
+	/* A program that is not running needs no restart.  It only gets the new executable, in case
+	 * a later reload starts it. */
 	while ((r->target = take_first(s, &r->unchanged)) != NULL && r->kind != RESTART_OF_HUB && !r->target->wanted)
 		swap_executables(r->target);
 	if (r->target != NULL)
@@ -282,7 +283,8 @@ find_installed(const struct supervise *s, enum role role)
 	return ((struct file_id){ 0 });
 }
 
-/* The front tells other servers what natsd-js and natsd-raft can do, so it must not be newer than they are. */
+/* Whether `sd` is an outdated natsd-js or natsd-raft that must be replaced before the front.  The
+ * front tells other servers what those two can do, so it must not be newer than they are. */
 static bool
 must_precede_front(const struct restart *r, const struct supervised *sd, struct file_id running)
 {

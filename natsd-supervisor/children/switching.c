@@ -14,8 +14,9 @@
 struct start {
 	bool clustered, replaces;
 	const char *home;
-	char beside[PATH_MAX];	    /* <store_dir>/jetstream */
-	char origin_file[PATH_MAX]; /* <home>/natsd.origin */
+	char beside[PATH_MAX];	    /* nats-server's store: <store_dir>/jetstream */
+	/* Path of natsd.origin, which records the nats-server store that natsd took over from. */
+	char origin_file[PATH_MAX];
 };
 
 static void
@@ -28,7 +29,8 @@ replace_member(struct start *s, const char *source)
 	    "time. When the switch is final, \"natsd-store remove-source\" frees nats-server's space");
 }
 
-/* natsd has no store here yet. */
+/* Checks a start at which natsd has no store yet.  Fails if store_dir holds streams of a
+ * nats-server that cannot be fetched from cluster peers. */
 static int
 check_first_start(struct start *s, struct err *e)
 {

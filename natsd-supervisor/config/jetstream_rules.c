@@ -110,7 +110,7 @@ jetstream_resolve(struct options *o, bool dev_roles, struct err *e)
 		return (map_default_domains(o, e));
 	}
 	o->js_cluster_size = expected_servers(o);
-	/* $G has JetStream when the system account is the only other one. */
+	/* The default account $G has JetStream when the system account is the only other one. */
 	a->accounts[0].jetstream.enabled = a->naccounts == 2 && a->system_account == 1 &&
 	    !options_operator_mode(o);
 	for (size_t i = 0; i < a->naccounts && o->js_domain[0] != '\0'; i++)
@@ -225,7 +225,8 @@ check_keys(const struct options *old, const struct options *next, struct err *e)
 	    cipher_name(next)));
 }
 
-/* MQTT sessions and the accounts of an operator keep the domain with which they began. */
+/* Refuses a reload that changes the JetStream domain if MQTT or operator mode is on: MQTT sessions
+ * and an operator's accounts would keep the old domain. */
 static int
 check_domain_change(const struct options *old, const struct options *next, struct err *e)
 {
