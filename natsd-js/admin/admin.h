@@ -3,8 +3,8 @@
  *
  *	api.c		the table of requests; their checks, counting and audit events
  *	api_routing.c		which server of a cluster answers
- *	api_*.c		the handlers (serve/api_call.h), which decide through directory.h
- *	loaded.c	the directory of a single server; meta*.c: that of the meta leader
+ *	api_*.c		the handlers (serve/api_call.h), which reach streams through directory.h
+ *	loaded.c	implements directory.h for a single server; meta*.c for a cluster
  */
 #ifndef NATSD_JS_ADMIN_ADMIN_H
 #define NATSD_JS_ADMIN_ADMIN_H
@@ -23,14 +23,17 @@ int api_check_call(struct api_call *);
 /* ---- api_routing.c ---- */
 
 enum responder {
-	/* None here: the stream or consumer has its own subscription for this request. */
+	/* No API handler replies: the stream or consumer subscribes to this request itself. */
 	SUBSCRIBER,
 	META_LEADER,
-	PLACING_LEADER, /* the meta leader, once it knows the servers */
-	/* Like PLACING_LEADER, but a restore is resumed by the server that was receiving it. */
+	/* The meta leader replies, once it knows the servers' limits and usage, which it needs to
+	 * choose hosts. */
+	PLACING_LEADER,
+	/* The meta leader replies, except that an interrupted restore is resumed by the server that
+	 * was receiving the backup. */
 	RESTORE_PLACER,
-	/* Like PLACING_LEADER, but the stream's leader creates the direct consumer of a mirror or
-	 * source. */
+	/* The meta leader replies, except that the stream's leader creates a direct consumer,
+	 * through which a mirror or source reads the stream. */
 	CONSUMER_PLACER,
 	ASSET_LEADER,
 	/* The leader of the stream or consumer, once a majority confirms that it still leads. */
@@ -47,15 +50,16 @@ void cluster_take_unknown(struct request *);
 /* cluster_client - returns the description of the request's client, as JSON. */
 struct str cluster_client(const struct request *);
 
-/* cluster_admit - returns 0 if this server is to handle the call, and then c->directory is set.
- * Returns -1 if this server ignores, refuses or postpones the call. */
+/* cluster_admit - returns 0 if this server is to handle the call, and then the call's `directory`,
+ * through which handlers reach streams and consumers, is set.  Returns -1 if this server ignores,
+ * refuses or postpones the call. */
 int cluster_admit(struct api_call *, enum responder);
 /* cluster_confirm_refusal - holds back the error reply to a modifying request until a majority has
  * confirmed that this server still leads. */
 void cluster_confirm_refusal(struct api_call *);
-/* cluster_screen_refusal - for a call that was refused before its handler ran.  The refusal is sent
- * only if this server is responsible for the call.  Otherwise it sends nothing or, if it may be the
- * new leader, API_CLUSTER_NOT_AVAIL. */
+/* cluster_screen_refusal - decides whether this server sends the error of a call that was refused
+ * before its handler ran.  Only the server responsible for the call does.  Any other sends nothing
+ * or, if it may be the new leader, API_CLUSTER_NOT_AVAIL. */
 void cluster_screen_refusal(struct api_call *, enum responder);
 
 /* ---- the handlers ---- */
@@ -98,7 +102,8 @@ int api_orphan_delete(struct api_call *);
 
 /* ---- shared by the handlers ---- */
 
-/* api_stream_check - all that a configuration must pass to create a stream that does not exist. */
+/* api_stream_check - runs all checks on the configuration of a new stream.  Returns 0 if it
+ * passes. */
 int api_stream_check(struct api_call *, struct stream_config *);
 
 /* api_with_config - parses a stream configuration and passes it to `decide`.  Frees it afterwards,
@@ -117,8 +122,9 @@ bool diagnosis_is_only_member(struct str body);
  * from the stream and marks it REQUEST_URGENT, so that it does not wait for that disk. */
 void diagnosis_route(struct request *);
 
-/* diagnosis_stand_by - on a server that is not the leader: keeps the call, and replies later if it
- * finds that there is no leader.  member: this server is in the group.  Returns -1. */
+/* diagnosis_stand_by - handles an info request that asks for a diagnosis, on a server that is not
+ * the leader.  Keeps the call, and replies later if it finds that there is no leader.  member: this
+ * server is in the Raft group.  Returns -1. */
 int diagnosis_stand_by(struct api_call *, bool member);
 
 /* diagnosis_write_error - adds the JSON member "natsd" to an error reply, if the client asked for a
@@ -146,7 +152,8 @@ const struct assignment *call_assignment(struct api_call *, struct str consumer,
  * stream or consumer replies to the call after the commit.  Returns 0. */
 int propose_for(struct api_call *, unsigned op, struct assignment *);
 
-/* The meta leader's implementation of struct directory; meta.c has the table. */
+/* The meta leader's operations on streams and consumers, which API handlers call through struct
+ * directory; meta.c has the table. */
 int meta_create_stream(struct api_call *, struct stream_config **);
 int meta_restore_stream(struct api_call *, struct stream_config **, struct str resume);
 int meta_update_stream(struct api_call *, struct stream_config **);

@@ -97,7 +97,7 @@ cluster_take_unknown(struct request *rq)
 	arena_free(&memory);
 }
 
-/* ---- who answers: these return 0 if this server does ---- */
+/* ---- checks that return 0 if this server is the one to answer a request ---- */
 
 static int
 stay_silent(struct api_call *c)
@@ -147,9 +147,9 @@ was_sent_before(const struct request *rq, int64_t time)
 
 enum addressee { FOR_THIS_LEADER, FOR_PREDECESSOR, FOR_EITHER };
 
-/* Decides which leader a modifying request is for: the one that led when it was sent.  Only a natsd
- * stamps requests with that time; without a stamp the order on the route may leave it open
- * (FOR_EITHER).  `r` is NULL for a request to the meta leader. */
+/* Decides whether a modifying request is for this leader or its predecessor: it belongs to the one
+ * that led when it was sent.  Only a natsd stamps requests with that time, so the answer may be
+ * unknown (FOR_EITHER).  `r` is NULL for a request to the meta leader. */
 static enum addressee
 addressee_of(const struct request *rq, const struct replica *r)
 {
@@ -173,8 +173,9 @@ majority_has_shut_down(const struct group *g)
 	return (running < g->status.quorum && g->peer_count >= g->status.size);
 }
 
-/* Without a majority's confirmation, a deposed leader could refuse a request that its successor
- * then executes. */
+/* Holds back the error reply to a modifying request until a majority confirms that this server
+ * still leads.  Otherwise a deposed leader could refuse a request that its successor then
+ * executes. */
 void
 cluster_confirm_refusal(struct api_call *c)
 {
@@ -326,8 +327,9 @@ is_direct_consumer(const struct api_call *c)
 	return (as != NULL && as->stream_config != NULL && as->stream_config->retention == RETENTION_LIMITS);
 }
 
-/* A request that resumes a restore is handled by the server that received the first chunks.  All
- * others go to the meta leader, which also refuses a resumption if that server is unreachable. */
+/* Returns 0 if this server is to handle a restore request.  A request that resumes a restore is
+ * handled by the server that received the first chunks.  All others go to the meta leader, which
+ * also refuses a resumption if that server is unreachable. */
 static int
 as_restore_placer(struct api_call *c)
 {
