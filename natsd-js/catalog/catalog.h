@@ -33,16 +33,18 @@ struct catalog { /* the streams and consumers of one account */
 	struct name_list streams;
 	/* The streams that API lists show: those with a committed assignment. */
 	struct name_list listed;
-	/* Number of this meta leader's last proposal for a stream here; list requests wait for its
-	 * commit. */
+	/* Serial number of the last Raft proposal that this server, as meta leader, made for a
+	 * stream of this account.  List requests wait for its commit. */
 	uint64_t listed_after;
 	/* The account has changed, so all its streams and consumers must be compared with their
 	 * assignments again. */
 	bool changed;
-	/* How far the streams have been queued for comparison since `changed` was set. */
+	/* Cursor over the account's streams while, after a change of the account, they are queued
+	 * to be compared with their assignments. */
 	struct name_walk *unsettling;
 	SLIST_ENTRY(catalog) link;
-	/* Totals and indexes, maintained by assignment_tally.c. */
+	/* Resource totals of the account's streams and consumers, by replica count.
+	 * assignment_tally.c maintains them and the indexes below. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
 	struct filter_tree subjectless;	 /* streams without subjects, by name */
@@ -79,7 +81,8 @@ struct asset {
 	/* Which servers host the stream's consumers, by their latest assignments. */
 	struct locations locations;
 	struct locations applied_locations;
-	/* A consumer's entry in its stream's `applied_locations`. */
+	/* For a consumer: the servers that host it by its committed assignment, as an entry of its
+	 * stream's `applied_locations`. */
 	struct location *applied_location;
 	struct visit visits[VISIT_KINDS];
 
@@ -104,22 +107,26 @@ struct asset {
 
 	/* Used only on the meta leader. */
 	struct peers refusers;	/* servers that have reported that they cannot host the asset */
-	uint64_t refused_index; /* meta log index of the assignment that `refusers` refused */
-	/* Creation time of an assignment that a refusing server had hosted earlier.  That stream
-	 * may hold messages, so refusals do not remove it. */
+	/* Meta log index of the assignment that the servers in `refusers` could not host. */
+	uint64_t refused_index;
+	/* Creation time of a stream that a server now refuses to host, but has hosted before.  The
+	 * meta leader does not remove that stream because of refusals, since it may hold
+	 * messages. */
 	int64_t hosted_creation;
 	/* The subscriber check that an update of a push consumer waits for; may be NULL. */
 	struct inquiry *inquiry;
 
 	bool unsettled; /* queued: the local copy has yet to be matched to the assignment */
-	/* The stream's consumers are to be queued as unsettled too, before the stream is
-	 * handled. */
+	/* Before this stream is matched to its assignment, all its consumers are to be queued for
+	 * the same. */
 	bool with_consumers;
-	struct name_walk *unsettling; /* how far the consumers have been queued as unsettled */
+	/* Cursor over the stream's consumers while they are queued to be matched to their
+	 * assignments. */
+	struct name_walk *unsettling;
 	/* The asset is new: the entry that created it was committed while this process ran. */
 	bool created;
-	/* The asset was created after the end of the intact meta log that this server started with,
-	 * so this server cannot have been in its Raft group before. */
+	/* This server cannot have been in the asset's Raft group before its start: its meta log was
+	 * intact then, and the asset was created by a later entry. */
 	bool unseen;
 	/* The asset was moved off this server before the server started, and its assignment still
 	 * excludes this server. */
@@ -151,7 +158,8 @@ struct cluster {
 	 * started. */
 	bool recovered;
 	bool current, was_current, leading;
-	uint64_t currency; /* counts the changes of `current` */
+	/* How often this server has changed between being up to date with the meta log and not. */
+	uint64_t currency;
 	/* A follower of a stream that allows direct gets was loaded.  It subscribes to them only
 	 * once it has caught up with its leader. */
 	bool loaded_direct_follower;
@@ -164,14 +172,20 @@ struct cluster {
 	struct name_list catalogs;
 	struct id_table tallies; /* totals of the assigned streams and consumers, by server */
 	TAILQ_HEAD(, asset) unsettled;
-	uint32_t removals; /* number of assets whose `removed` is set */
+	/* Number of streams and consumers whose removal by the meta log this server has yet to act
+	 * on. */
+	uint32_t removals;
 	SLIST_HEAD(, catalog) changed_catalogs;
 	struct timer settle_timer;
-	/* The first asset in `unsettled` that was tried and has to wait, as do all behind it; may
-	 * be NULL. */
+	/* In the queue of streams and consumers to be matched to their assignments (`unsettled`),
+	 * the first that was tried and has to wait, as do all behind it; NULL if none waits. */
 	struct asset *first_waiting;
-	uint32_t waiting_assets; /* number of assets from `first_waiting` on */
-	unsigned settle_events;	 /* the WAIT_* events that the unsettled assets wait for */
+	/* Number of streams and consumers that were tried and must wait to be matched to their
+	 * assignments. */
+	uint32_t waiting_assets;
+	/* The WAIT_* events upon which the waiting streams and consumers are again matched to their
+	 * assignments. */
+	unsigned settle_events;
 	struct visits visits[VISIT_KINDS];
 
 	struct id_table nodes;
@@ -180,12 +194,13 @@ struct cluster {
 	/* Since when the placement of an asset has waited for the servers' STATSZ; 0 if none
 	 * waits. */
 	int64_t unknown_since;
-	/* A local copy is or just was unhealthy, so the next tick calls fitness_tend for all
-	 * replicas. */
+	/* A local copy of a stream is or just was unhealthy, so the next tick checks the health of
+	 * all replicas (fitness_tend). */
 	bool fitness_due;
 	/* No meta leader is known here, although a majority of the servers is reachable. */
 	bool misses_meta_leader;
-	/* Servers have joined or left, so the meta leader has to run repair_assets. */
+	/* Servers have joined or left, so the meta leader has to look for streams that need new
+	 * hosts (repair_assets). */
 	bool repair_due;
 	/* Server names have been learned that are not yet saved for a restart of natsd-js. */
 	bool has_new_names;

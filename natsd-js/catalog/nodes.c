@@ -7,8 +7,10 @@
 #include "common/message/server_clock.h"
 #include "natsd-js/catalog/nodes.h"
 
-#define LAGGING_ENTRIES 1000		  /* a smaller lag is normal under load */
-#define LAGGING_SILENCE_NS (5 * NS_PER_S) /* a leader hears from each follower every second */
+/* Raft log entries by which a follower may be behind before it counts as lagging. */
+#define LAGGING_ENTRIES 1000
+/* A follower counts as lagging after this silence; it normally replies every second. */
+#define LAGGING_SILENCE_NS (5 * NS_PER_S)
 /* A server that has sent no STATSZ for this long counts as offline. */
 #define SILENCE_NS (150 * NS_PER_S)
 /* The longest plausible delay of a message on a route that stays connected. */
@@ -59,7 +61,9 @@ nodes_mark_foreign(struct cluster *cl, uint64_t id, bool by_leader)
 	if (n == NULL)
 		return;
 	n->foreign = true;
-	/* Only for a present member: a server that joins our meta group later is served at once. */
+	/* Another cluster's leader lists a member of our meta group: treat it as theirs for a
+	 * while.  A non-member gets no such period, so that it is served as soon as it joins our
+	 * group. */
 	if (by_leader && (group_peer(&cl->meta, id)->state & PEER_MEMBER))
 		n->claimed_until = cl->js->now + CONTACT_NS;
 }
@@ -75,8 +79,9 @@ nodes_clear_foreign(struct cluster *cl)
 	}
 }
 
-/* A server that is marked `foreign` stays so while its own meta group is down.  The mark is ignored
- * once the server joins our meta group or runs without JetStream. */
+/* Whether the server belongs to our cluster or to a separately founded one.  A server known to be
+ * in another cluster stays so while that cluster's meta group is down, until it joins our meta
+ * group or runs without JetStream. */
 enum allegiance
 node_allegiance(struct cluster *cl, uint64_t id)
 {
@@ -163,7 +168,8 @@ take_statsz(struct request *rq, void *cluster)
 		return;
 	cl->repair_due |= !n->described && pick_bool(server, "jetstream");
 	cl->has_new_names |= n->name.n == 0;
-	/* Requests may be waiting for node_allegiance to decide about this server. */
+	/* Requests may be waiting to learn whether this newly seen server belongs to our cluster
+	 * (node_allegiance). */
 	if (n->heard_at == 0)
 		js_signal(cl->js, WAIT_PEER);
 	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
@@ -209,8 +215,9 @@ nodes_take_offsets(struct cluster *cl, struct str list)
 	}
 }
 
-/* After a restart of either server the clock offset is wrong by years until natsd-raft measures it
- * again, so an implausibly old result counts as unknown. */
+/* Converts a reading of that server's clock to our monotonic time.  After a restart of either
+ * server the clock offset is wrong by years until natsd-raft measures it again, so an implausibly
+ * old result counts as unknown. */
 int64_t
 node_local_time(const struct cluster *cl, uint64_t id, int64_t reading)
 {
@@ -277,8 +284,8 @@ nodes_are_known(struct cluster *cl)
 	return (node_of(cl, cl->self)->described && cl->js->now - cl->unknown_since > SURVEY_NS);
 }
 
-/* The first size of the meta group is a guess from the routes, some of which may lead to servers
- * without JetStream. */
+/* Corrects the expected size of the meta group to the number of servers with JetStream.  The first
+ * size is a guess from the routes, some of which may lead to servers without it. */
 static void
 correct_size(struct cluster *cl)
 {

@@ -12,11 +12,13 @@ struct node {
 	struct str name, server_id, cluster;
 	struct json_value tags;
 	bool jetstream;
-	bool described; /* its limits and usage are known */
+	bool described; /* the server's JetStream limits and usage are known */
 	bool dated;	/* a nats-server before 2.15, which refuses snapshots with sources */
-	bool plain;	/* it ignores natsd's consumer settings (support.h) */
-	/* As meta leader, the server ignores offer_consumer (cluster/adopt.c), and must be sent a
-	 * restored consumer's whole state. */
+	/* The server ignores the consumer settings that only natsd has (support.h). */
+	bool plain;
+	/* As meta leader, the server assigns a restored consumer only if the request has the
+	 * consumer's whole state.  It ignores the short request of offer_consumer
+	 * (cluster/adopt.c). */
 	bool ignores_offers;
 	/* As a stream's leader, the server cannot send its message ids and removed sequences to a
 	 * follower (replica/reconcile.h). */
@@ -24,14 +26,18 @@ struct node {
 	/* The server cannot fetch a stream's messages as a non-voting learner, only as a full
 	 * member. */
 	bool cannot_learn;
-	bool purges_literally; /* the server understands LITERAL_HEADER (stream/headers.h) */
+	/* The server understands LITERAL_HEADER, which makes `*` and `>` in the subject of a
+	 * roll-up ordinary tokens instead of wildcards. */
+	bool purges_literally;
 	bool foreign;	       /* a separately founded meta group lists the server as a member */
-	bool left;	       /* it has announced its shutdown, or lame duck mode */
-	bool stopped;	       /* it has announced its shutdown, not just lame duck mode */
+	/* The server has announced its shutdown, or lame duck mode. */
+	bool left;
+	/* The server has announced its shutdown, not just lame duck mode. */
+	bool stopped;
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t met_at;
-	/* Until this time the server counts as foreign although it is in our meta group, because
-	 * the leader of a separately founded one lists it too. */
+	/* Until this time the server counts as part of another cluster although it is in our meta
+	 * group, because the leader of a separately founded one lists it too. */
 	int64_t claimed_until;
 	/* When the server's last STATSZ arrived, and its last message to natsd-raft. */
 	int64_t heard_at, contact_at;
