@@ -11,8 +11,9 @@
 #include "natsd-js/replica/replica.h"
 
 #define REGISTER_STEPS 100u
-/* Attempts of offer_consumer, one a second, before the whole state is sent instead.  After a
- * downgrade the meta leader's natsd-js may ignore offers although its front announces support. */
+/* How often, once a second, the meta leader is asked to assign a restored consumer without being
+ * sent its state; then the whole state is sent.  After a downgrade the leader's natsd-js may ignore
+ * the short request although its front announces support. */
 #define OFFERS_MAX 10u
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 
@@ -35,8 +36,8 @@ begin_restore(struct asset *a, struct js_account *account)
 	return (begun);
 }
 
-/* Returns WAIT_PEER while the restore runs.  That keeps the stream in the `unsettled` queue, so
- * that consumers created meanwhile wait for it. */
+/* Receives the stream's backup or, if that fails, asks for the assignment's removal.  Returns
+ * WAIT_PEER meanwhile, which keeps the stream queued, so that its new consumers wait for it. */
 enum result
 host_restore(struct asset *a, struct js_account *account)
 {
@@ -87,12 +88,12 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 	if (as->state.n > 0)
 		take_assigned_state(c, as);
 	else if (c->offline == NULL && !replica_lacks_start(c->replica) && as->group.peers.n == 1 && as->group.desired.set)
-		/* The state exists only here (offer_consumer), so this copy leads while replicas
-		 * are added. */
+		/* Only this server has the restored consumer's state, so this copy leads while
+		 * replicas are added. */
 		replica_set_duty(c->replica, DUTY_LEAD);
 }
 
-/* ---- adopting ---- */
+/* ---- taking existing local streams and consumers into the cluster ---- */
 
 bool
 host_may_adopt(const struct asset *a, const struct js_stream *s)
@@ -133,8 +134,8 @@ adopt_if_assigned(struct js_stream *s)
 		    "until the cluster assigns it to this server, as it does when it is created here with one replica", STREAM_ARG(s));
 }
 
-/* Also schedules a search for orphans, because the meta log may have deleted some of the consumers
- * while they were not loaded. */
+/* Loads the next slice of the replicas of the stream's consumers.  Also schedules a search for
+ * unassigned ones, because the meta log may have deleted consumers while they were not loaded. */
 static enum result
 load_consumer_replicas(struct js_stream *s, struct stream_keys_cursor *cursor)
 {
@@ -228,8 +229,10 @@ keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 	    c->offers < OFFERS_MAX);
 }
 
-/* With interest retention even a small consumer is waited for: until it is assigned, another leader
- * of the stream would remove the messages that it needs. */
+/* Whether the reply to a restore must wait for this consumer to be assigned and replicated.  It
+ * waits for one with many pending deliveries and, with interest retention, for the assignment of
+ * any: another leader of the stream would remove the messages of a consumer that it does not
+ * know. */
 bool
 host_restore_awaits(const struct js_consumer *c)
 {

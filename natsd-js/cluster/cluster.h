@@ -12,8 +12,8 @@
  *	restart_state.c	what the next natsd-js has to know
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
- *	switched.c	records that a successor of a nats-server has its streams
- *	foreign.c	a connected cluster that was founded apart
+ *	switched.c	records that the streams of a replaced nats-server are fetched
+ *	foreign.c	a connected cluster that was founded separately
  *	denials.c	tells a consumer's leader of deliveries that permissions deny
  */
 #ifndef NATSD_JS_CLUSTER_CLUSTER_H
@@ -54,12 +54,14 @@ struct foreign {
 	/* The other cluster's meta leader, or else one of its servers; 0 until the conflict is
 	 * logged. */
 	uint64_t leader;
-	/* This server was an observer of its own meta group before it met the other cluster. */
+	/* Before it met the other cluster, this server only followed its own meta group and could
+	 * not lead it. */
 	bool was_observer;
 	/* Meta log index at which natsd-raft was last told that there are no streams
 	 * (GROUP_VACANT). */
 	uint64_t vacant_index;
-	uint32_t vacant_life; /* the life of natsd-raft that got the last GROUP_VACANT */
+	/* Which run (life) of natsd-raft was last told that this cluster has no streams. */
+	uint32_t vacant_life;
 };
 
 /* The part of the cluster's state that belongs to the code in natsd-js/cluster/. */
@@ -83,8 +85,11 @@ struct control {
 	bool has_retries; /* some asset could not be hosted, and has `retry_at` set */
 	struct tombstones tombstones;
 	struct foreign foreign;
-	int64_t orphans_at; /* when orphans_review is due */
-	bool has_returned;  /* some asset has `was_evacuated` set; see repair_offer_return */
+	/* When to look next for local copies that have no assignment (orphans_review). */
+	int64_t orphans_at;
+	/* A stream still excludes this server because of an evacuation before its restart, so the
+	 * meta leader is to be told that it is back (repair_offer_return). */
+	bool has_returned;
 	/* During a shutdown, the deadline for requests that are still on their way; otherwise 0. */
 	int64_t leaves_by;
 	/* The meta log was lost, and some streams that are not loaded have yet to be marked on disk
@@ -98,13 +103,15 @@ struct control {
 	struct timer tick;
 	uint64_t ticks;
 	uint64_t store_faults; /* the number of faults of the file stores at the last tick */
-	/* Whether the running pass, and the next one, publish even the account usage that has not
-	 * changed. */
+	/* Whether account usage is published to the other servers even if unchanged: in the running
+	 * pass over the accounts, and in the next one. */
 	bool repeats_usage, usage_is_due;
 	struct buf kept_logs; /* names of the Raft logs that host_prune_groups must not delete */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
-	struct { /* Limits the bytes of requests that diagnosis_stand_by keeps in each second. */
+	/* Limits the bytes per second of diagnosis requests that a non-leader keeps, to answer them
+	 * if there is no leader. */
+	struct {
 		int64_t until;
 		size_t bytes;
 	} kept_diagnoses;
@@ -133,7 +140,8 @@ struct control {
 		struct meta_listing listing;
 		struct asset *stream; /* the stream whose consumers are read next */
 		struct asset *ending; /* an asset that is being removed before reading goes on */
-		/* The assignment that `ending` gets after its removal; may be NULL. */
+		/* The snapshot's assignment for a new stream or consumer with the name of the one
+		 * being removed (`ending`); NULL if there is none. */
 		struct assignment *successor;
 		struct name_walk walk;
 	} applying;
@@ -202,8 +210,9 @@ void usage_start(struct cluster *);
 void usage_tick(struct cluster *, bool repeat);
 /* usage_forget - drops the account's usage figures of that server, or with 0 of all servers. */
 void usage_forget(struct js_account *, uint64_t node);
-/* usage_of_others - what the account's streams other than `stream` reserve in one replication tier,
- * or with 0 in all.  Replicas are counted as js_account_may_reserve expects. */
+/* usage_of_others - the storage that the account's streams other than `stream` reserve, for the
+ * limit check of js_account_may_reserve.  Counts the streams with `tier` replicas, or with 0
+ * all. */
 struct account_figures usage_of_others(const struct js_account *, unsigned tier, const struct asset *stream);
 /* usage_figures - the account's cluster-wide usage in one replication tier, or with 0 in all. */
 struct account_figures usage_figures(struct js_account *, unsigned tier);

@@ -17,7 +17,8 @@
 
 #define ASSET_STEPS 16u
 #define UNSETTLE_STEPS 2u
-/* Pause before the waiting assets are tried again, per waiting asset. */
+/* Delay before streams and consumers that could not be matched to their assignments are tried
+ * again; it is multiplied by their number. */
 #define ASSET_PAUSE_NS INT64_C(8000)
 /* Delay before hosting is tried again after a failure.  By then the meta leader no longer deletes
  * the new stream because of this server's refusal. */
@@ -49,8 +50,8 @@ host_count_consumers(struct asset *stream)
 		return;
 	before = retention_lacks_consumers(r->stream);
 	r->log.lacks_consumers = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
-	/* The members' last agreement on the set of consumers may have relied on a current meta
-	 * log. */
+	/* This server has fallen behind with the meta log, so it must ask the stream's members
+	 * again whether they know consumers that it does not. */
 	if (r->log.counted_in != stream->cluster->currency && !stream->cluster->current)
 		r->log.consumers_agreed_term = 0;
 	r->log.counted_in = stream->cluster->currency;
@@ -61,7 +62,7 @@ host_count_consumers(struct asset *stream)
 		retention_review(r->stream);
 }
 
-/* ---- queueing many assets as unsettled, over several turns ---- */
+/* ---- queueing many streams and consumers to be matched to their assignments ---- */
 
 static enum result
 unsettle_consumers(struct asset *stream)
@@ -127,16 +128,17 @@ may_change(struct js_stream *s, const struct assignment *as)
 static bool
 is_ahead(const struct replica *r, const struct asset *a)
 {
-	/* An offline copy may have lost `assigned` with its stored state. */
+	/* An offline copy may have lost the stored index of its assignment, so assume that it is
+	 * ahead until the meta log has caught up. */
 	if (r != NULL && r->assigned == 0 && r->stream->offline != NULL)
 		return (!a->cluster->was_current);
 	return (r != NULL && r->assigned > a->cluster->meta_index &&
 	    (a->applied == NULL || a->applied->created <= r->created));
 }
 
-/* Whether the asset's assignment refers to this replica.  After a change of the group's name that
- * holds only on the preferred server: a group founded from another copy may have diverged from this
- * one. */
+/* Whether the asset's assignment refers to this replica.  If the Raft group has a new name, that
+ * holds only on the server named as its first leader: the new group starts from that server's copy,
+ * from which the others may differ. */
 static bool
 is_assigned(const struct replica *r, const struct asset *a)
 {
@@ -298,8 +300,8 @@ create_stream(struct asset *a, struct js_account *account)
 
 	if (as->unsupported != NULL)
 		return (RESULT_OK);
-	/* While this server's earlier refusal may still get the stream deleted, it must not help to
-	 * elect a leader. */
+	/* This server has recently reported that it cannot host the stream, which may still make
+	 * the meta leader delete it.  Until then it must not help to elect a leader. */
 	if (account->js->now < a->retry_at)
 		return (STAILQ_EMPTY(&a->answers) ? RESULT_OK : await_peer_until(a->cluster, a->retry_at));
 	/* While the meta log catches up, the assignment may be obsolete, and a stream created from
@@ -383,7 +385,8 @@ discard_offline(struct asset *a, struct js_stream *s)
 	struct api_failure why;
 
 	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
-	replica_sync(s->replica, SYNC_FAILED); /* Leave SYNC_DISCARD, in case the deletion fails. */
+	/* Clear the decision to discard the copy, in case the deletion fails. */
+	replica_sync(s->replica, SYNC_FAILED);
 	return (delete_copy(s, "its leader has read all that replaces it", &why) == 0 ? RESULT_AGAIN : fail(a, &why));
 }
 
@@ -572,7 +575,7 @@ settle_consumer(struct asset *a)
 	return (asset_is_here(a) ? host_consumer(a, of_stream->stream, c) : RESULT_OK);
 }
 
-/* ---- working off the queue of unsettled assets ---- */
+/* ---- matching the queued streams and consumers to their assignments ---- */
 
 static void
 finish(struct asset *a)
@@ -619,9 +622,10 @@ requeue(struct cluster *cl, struct asset *a, enum result settled)
 	cl->settle_events |= settled;
 }
 
-/* Schedules the next attempt for the waiting assets.  A delay replaces waiting for events if the
- * round took several turns and may have missed one, or if many assets wait for WAIT_ROOM or
- * WAIT_PEER, which fire too often. */
+/* Schedules the next attempt to match the waiting assets to their assignments.  Normally that waits
+ * for the events that they need.  A timer is used instead if this attempt took several turns and
+ * may have missed an event, or if many assets wait for the frequent events WAIT_ROOM or
+ * WAIT_PEER. */
 static void
 await_next_round(struct cluster *cl, bool took_turns)
 {

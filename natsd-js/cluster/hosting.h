@@ -11,7 +11,8 @@
 
 #include "natsd-js/cluster/cluster.h"
 
-/* host_load_stream - js_stream_load, with its backups and replicas.  Also for a single server. */
+/* host_load_stream - loads a stored stream (js_stream_load), and sets up its backup and replica
+ * state.  Also used without a cluster. */
 struct js_stream *host_load_stream(struct js_account *, struct lane *, struct stream *);
 
 void host_settle(struct timer *);
@@ -31,7 +32,8 @@ void host_register_strays(struct cluster *);
  * fetched. */
 void switched_tend(struct cluster *);
 
-/* host_delete_orphan - returns 0, or -1 with the reason in the api_failure. */
+/* host_delete_orphan - deletes a local stream that has no assignment.  Returns 0, or -1 with the
+ * reason in the api_failure. */
 int host_delete_orphan(struct js_stream *, struct api_failure *);
 
 /* host_restore - receives the stream's backup or, if that fails, asks for the assignment's removal.
@@ -71,13 +73,13 @@ void orphans_suspect(struct replica *stream);
 bool orphans_include(const struct js_stream *);
 
 /* orphans_spare - called before a meta log entry deletes the stream.  A local copy that is already
- * declared an orphan survives the deletion. */
+ * declared an orphan (kept on disk, but out of service) survives the deletion. */
 void orphans_spare(const struct asset *stream);
 
-/* orphans_may_adopt - whether a stream newly assigned here may take over the orphan of the same
- * name.
- * orphans_release - removes the replicas of an orphan and its consumers in slices (TENURE_ENDING),
- * and keeps their data.  Returns RESULT_OK when none is left. */
+/* orphans_may_adopt - whether a stream newly assigned here may take over the data of an orphan, an
+ * unassigned local stream of the same name.
+ * orphans_release - removes the Raft logs and replica records of an orphan and its consumers, over
+ * several turns, and keeps their data.  Returns RESULT_OK when none is left. */
 bool orphans_may_adopt(const struct asset *, const struct js_stream *);
 enum result orphans_release(struct js_stream *);
 

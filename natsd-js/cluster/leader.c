@@ -55,8 +55,8 @@ take_report(struct request *rq, void *cluster)
 		desired_take_report(a, body);
 }
 
-/* Guesses who sent a refusal without a sender, as nats-server's are: the first such host that has
- * not refused yet.  Returns 0 if there is none. */
+/* Guesses which server has reported that it cannot host an asset, since a nats-server does not name
+ * itself: the first such host that has not refused yet.  Returns 0 if there is none. */
 static uint64_t
 unnamed_refuser(const struct asset *a, const struct peers *hosts)
 {

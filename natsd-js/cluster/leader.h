@@ -15,8 +15,8 @@
 /* ---- leader.c ---- */
 
 void leader_begin(struct cluster *);
-/* leader_end - ends the meta leadership and starts PASS_PROPOSALS, which must finish before the
- * next leader_begin. */
+/* leader_end - ends the meta leadership, and starts a pass over the catalogue that drops the
+ * uncommitted proposals.  That pass must finish before the next leader_begin. */
 void leader_end(struct cluster *);
 
 /* propose_removal_of - proposes to remove the stream or consumer, without a reply to any client. */
@@ -72,8 +72,8 @@ void membership_rename(struct assignment *, unsigned replicas);
 void desire(struct cluster *, struct assignment *, struct peers target, struct str cluster);
 void desire_save_origin(struct assignment *, const struct assignment *old);
 
-/* desire_without - after desire(): drops these servers at once, without copying their data
- * first. */
+/* desire_without - makes the migration that desire() has recorded drop these servers at once,
+ * without copying their data first. */
 void desire_without(struct cluster *, struct assignment *, const struct peers *);
 
 void desired_take_report(struct asset *, struct json_value);
@@ -89,9 +89,10 @@ enum leaving {
 	MAY_SHRINK = 2, /* proceed even if there are too few replacements */
 };
 
-enum peer_removal { /* what it means to give up one server's copy of a stream at once */
-	/* The copy is incomplete or its server is down; or no migration runs and the copies that
-	 * are as good form a majority. */
+/* The risk of removing one server from a stream without first copying its data. */
+enum peer_removal {
+	/* Removal loses nothing: the copy is incomplete or its server is down; or no migration runs
+	 * and a majority of the servers have copies at least as complete. */
 	REMOVAL_SAFE,
 	/* The other members may need this copy for their quorum, its last entries or its
 	 * consumers. */

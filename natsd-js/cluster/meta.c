@@ -18,7 +18,8 @@
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/advisory.h"
 
-#define REMOVAL_STEPS 64u /* steps of a slice charged for removing one assignment */
+/* The work of removing one assignment, in the steps that limit a turn's slice. */
+#define REMOVAL_STEPS 64u
 
 #define META_GROUP	STR("_meta_")
 /* Time after the start during which a missing meta leader is not yet an error. */
@@ -209,8 +210,9 @@ keep_founder(struct membership *m, const struct membership *before)
 	m->preferred = before->preferred;
 }
 
-/* Installs a committed assignment.  With `live`, the client is owed a reply, but only for a new
- * reply subject: each step of a migration repeats that of the original request. */
+/* Installs a committed assignment.  `live` means that the entry is not a replay, so its client is
+ * owed a reply.  That holds only for a new reply subject, since each step of a migration repeats
+ * the subject of the original request. */
 static void
 apply_assignment(struct asset *a, struct assignment *as, bool live)
 {
@@ -308,8 +310,8 @@ begin_ending(struct asset *a, struct assignment *successor)
 	a->cluster->control->applying.successor = successor;
 }
 
-/* Continues the removal that begin_ending started.  Like the next two functions, returns false if
- * it has nothing left to do. */
+/* Continues to remove a stream or consumer that the snapshot lacks or replaces, then installs its
+ * replacement, if any.  Returns false if no removal is pending. */
 static bool
 end_asset(struct cluster *cl)
 {
@@ -380,7 +382,7 @@ apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 	return (result == RESULT_OK ? result : result_of(err_set(err, "its snapshot cannot be decoded")));
 }
 
-/* ---- the group ---- */
+/* ---- events of the meta Raft group ---- */
 
 /* Disables JetStream after this server's removal from the cluster.  The data stays on disk, and
  * after a restart the server joins as a new one. */

@@ -8,10 +8,13 @@
 #include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
-/* Unanswered requests for a tombstone after which a copy is declared an orphan. */
+/* How often the other servers are asked whether an unassigned stream was deleted or moved, before
+ * its local copy is declared an orphan and kept. */
 #define INQUIRIES 2u
-#define INQUIRY_NS NS_PER_S /* interval between the first requests for a tombstone */
-/* Interval between requests for an orphan's tombstone: a server that has it may come back. */
+/* Interval between the first queries to other servers whether a stream was deleted or moved. */
+#define INQUIRY_NS NS_PER_S
+/* Interval at which other servers are still asked whether an orphaned stream was deleted or moved:
+ * a server that knows may come back. */
 #define ORPHAN_NS (5 * NS_PER_S)
 
 void
@@ -37,7 +40,8 @@ inquire(struct replica *r)
 	tombstones_ask(r);
 }
 
-/* The stream's consumers are taken out of service by the orphans_review that this schedules. */
+/* Takes a stream without an assignment out of service, and asks the other servers whether it was
+ * deleted or moved.  Its consumers follow in the orphans_review that this schedules. */
 void
 orphans_suspect(struct replica *r)
 {
@@ -153,8 +157,8 @@ orphans_mark_unloaded(struct cluster *cl)
 		STEPS_UNIT(stream_each(l->store, untie, cl));
 }
 
-/* The loss of the meta log is stored with each stream, because the next start will find a log again
- * and could not detect the loss. */
+/* Records in each stored stream that the meta log was lost, because the next start will find a log
+ * again and could not detect the loss. */
 void
 orphans_mark_meta_loss(struct cluster *cl)
 {
@@ -171,8 +175,9 @@ orphans_review(struct cluster *cl)
 
 /* ---- turning an orphan into a stream without a replica ---- */
 
-/* An orphan survives the deletion of the cluster's stream, because an operator has to free the name
- * in that way before the orphan can be adopted. */
+/* Called before the cluster deletes a stream.  If the local copy is an orphan (kept on disk, but
+ * out of service), detaches it from the cluster so that it survives.  An operator has to delete the
+ * cluster's stream before a new one of that name can take over the orphan's data. */
 void
 orphans_spare(const struct asset *stream)
 {
@@ -184,8 +189,9 @@ orphans_spare(const struct asset *stream)
 		replica_set_tenure(s->replica, TENURE_ENDING);
 }
 
-/* Only an assignment made while this process ran adopts an orphan.  An older one may be for a new
- * stream that replaced the orphan's deleted one. */
+/* Whether the assigned stream `a` may take over the data of `s`, an unassigned local stream of the
+ * same name.  Only an assignment made while this process ran may: an older one may be for a stream
+ * that was created after `s` was deleted. */
 bool
 orphans_may_adopt(const struct asset *a, const struct js_stream *s)
 {
@@ -193,8 +199,9 @@ orphans_may_adopt(const struct asset *a, const struct js_stream *s)
 	    host_may_adopt(a, s));
 }
 
-/* The consumers' replicas are released before the stream's.  If any were left when the stream gets
- * a new assignment, those consumers would count as deleted. */
+/* Removes the Raft logs and replica records of an unassigned stream, and keeps its data.  Its
+ * consumers come first: any whose record is left when the stream gets a new assignment would count
+ * as deleted. */
 enum result
 orphans_release(struct js_stream *s)
 {

@@ -67,7 +67,8 @@ report_is_orphan(const struct js_stream *s)
 	return (cl->was_current && !meta_is_applying(cl) && orphans_include(s));
 }
 
-/* Servers that a migration is about to add are not missing. */
+/* The number of replicas that the stream lacks.  Servers that a migration is about to add are not
+ * missing. */
 unsigned
 report_missing_replicas(const struct js_stream *s)
 {
@@ -118,7 +119,7 @@ is_being_restored(const struct asset *a)
 	return (r->awaits_restore && r->failure == NULL && !(r->group.status.state & (GROUP_DIVERGED | GROUP_FAILED)));
 }
 
-/* An operator has deleted the account, or has taken JetStream from it. */
+/* Whether an operator has deleted the account, or has disabled its JetStream. */
 static bool
 is_withdrawn(const struct js_account *account)
 {

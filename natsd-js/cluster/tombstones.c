@@ -12,7 +12,8 @@
 #define RECENT_MAX 65536u
 #define EVIDENCE_MAX 3u
 
-struct evidence { /* the tombstones of which any one would justify deleting a copy */
+/* Records of a deletion or move (tombstones), any of which justifies deleting a copy. */
+struct evidence {
 	unsigned n;
 	struct {
 		uint64_t tombstone;
@@ -28,8 +29,8 @@ hash_of(struct str text, uint64_t seed)
 	return (XXH3_64bits_withSeed(text.p, text.n, seed) | 1);
 }
 
-/* The tombstone of a deleted stream.  It does not depend on the Raft group's name, so it also
- * matches a copy that has missed a renaming. */
+/* Returns the hash that records a stream's deletion (its tombstone).  It does not depend on the
+ * Raft group's name, so it also matches a copy that has missed a renaming. */
 static uint64_t
 deletion_of(struct str account, struct str stream, int64_t created)
 {
@@ -98,8 +99,9 @@ withdraw(struct cluster *cl, uint64_t tombstone)
 
 /* ---- committed entries ---- */
 
-/* The local copy's creation time gets a tombstone too.  It may differ from the assignment's,
- * because an update by an older nats-server can change that time. */
+/* Records that the stream is deleted, identifying it by its creation time.  That of the local copy
+ * is recorded too, because an update by an older nats-server can change the time in the
+ * assignment. */
 void
 tombstones_record_deletion(const struct asset *stream)
 {
@@ -129,9 +131,10 @@ keeps_all_commits(const struct membership *before, const struct membership *afte
 	    complete->n - leaving.n >= after->desired.removed.n);
 }
 
-/* Records a departure tombstone for each server that `next` drops.  If committed messages may be
- * lost, it instead withdraws those of all servers that were forced out: an operator removes them
- * one by one, and only the last removal shows that their copies are needed. */
+/* Records for each server that `next` drops that it has left the stream, which allows it to delete
+ * its copy.  If the remaining servers may lack committed messages, instead erases those records for
+ * all servers that an operator has forced out: only the last of several removals shows that their
+ * copies are needed. */
 void
 tombstones_record_change(const struct asset *stream, const struct assignment *next)
 {
@@ -154,11 +157,11 @@ tombstones_record_arrivals(const struct asset *stream, const struct assignment *
 		withdraw(stream->cluster, departure_of(next->group.name, next->created, id));
 }
 
-/* ---- judging a copy ---- */
+/* ---- deciding whether a local copy may be deleted ---- */
 
-/* Whether a departure tombstone may apply to this copy.  The stream's present assignment must be
- * known, since a server may have left and rejoined.  The copy must also have been stored under this
- * server's name, which a store from before 1.0.0 does not prove. */
+/* Whether a record that this server has left the stream may apply to this copy.  The stream's
+ * present assignment must be known, since a server may have left and rejoined.  The copy must also
+ * have been stored under this server's name, which a store from before 1.0.0 does not prove. */
 static bool
 may_have_departed(const struct replica *r)
 {
@@ -180,8 +183,9 @@ evidence_for(const struct replica *r)
 	    { departure_of(r->name, r->created, r->cluster->self), "it has moved to other servers" } } });
 }
 
-/* A tombstone alone is not enough.  After a move, the present leader must have all messages of this
- * copy.  A deletion does not count if the meta log that assigned this copy was lost. */
+/* Returns why this unassigned copy may be deleted, as text for the log, or NULL if it must stay.  A
+ * recorded move counts only if the present leader has all messages of this copy.  A recorded
+ * deletion does not count if the meta log that assigned this copy was lost. */
 const char *
 tombstones_verdict(const struct replica *r)
 {

@@ -19,7 +19,8 @@
 struct replica;
 
 struct tombstones {
-	/* Tombstones kept in memory: more than the store holds, but lost when this process ends. */
+	/* The set of tombstones, hashes that record a stream's deletion or its move off a server.
+	 * It holds more than the store does, but is lost when this process ends. */
 	struct id_table recent;
 	struct fifo order; /* the tombstones of `recent` as u64, oldest first */
 	uint64_t cut; /* the store's checkpoint that makes the last change of tombstones durable */
@@ -29,12 +30,14 @@ struct tombstones {
 void tombstones_start(struct cluster *);
 void tombstones_free(struct cluster *);
 
-/* A committed entry is about to remove the stream's assignment, or to replace it by `next`. */
+/* Record that the stream is deleted, or that its new assignment `next` drops servers, so that the
+ * obsolete copies may be deleted.  Called before the committed entry changes the assignment. */
 void tombstones_record_deletion(const struct asset *stream);
 void tombstones_record_change(const struct asset *stream, const struct assignment *next);
 
-/* tombstones_record_arrivals - withdraws the departure tombstones of the servers that `next` adds,
- * so that they cannot delete the new copies.  Called for entries and for snapshots. */
+/* tombstones_record_arrivals - erases any record that the servers which `next` adds have left the
+ * stream earlier, since it could get their new copies deleted.  Called for entries and for
+ * snapshots. */
 void tombstones_record_arrivals(const struct asset *stream, const struct assignment *next);
 
 /* tombstones_verdict - why a stream's copy without an assignment may be deleted, as text for the
