@@ -11,9 +11,10 @@
 #define OPEN_STEPS     32u
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
-/* Time until a log that is larger than log_share() is compacted. */
+/* Time until a Raft log that exceeds its share of the space for logs (log_share) is compacted. */
 #define LARGE_AGE_NS (500 * NS_PER_MS)
-/* Time until a log of HUGE_SHARES times log_share() is compacted. */
+/* Time until a Raft log is compacted that has grown to HUGE_SHARES times its share of the space for
+ * logs. */
 #define HUGE_AGE_NS (100 * NS_PER_MS)
 #define HUGE_SHARES 4u
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
@@ -35,8 +36,8 @@ send_frame(struct jetstream *js, struct frame_group f)
 		lane_tell_raft(js_memory_lane(js), &f);
 }
 
-/* After a restart of natsd-raft, commands are dropped until the group is reopened, just as if they
- * had been sent to the old process. */
+/* Sends a command for this group to natsd-raft.  After a restart of natsd-raft, commands are
+ * dropped until the group is reopened, just as if they had been sent to the old process. */
 void
 group_command(struct group *g, enum group_verb verb, uint64_t index, struct str data)
 {
@@ -149,14 +150,15 @@ group_observe(struct group *g, bool observer, bool abstains)
 		return;
 	g->observer = observer;
 	g->opening.options = options;
-	/* Wake a replica that waits to leave the group: an observer need not apply the rest of the
-	 * log. */
+	/* Wake a replica that waits to leave the group: now that it may not lead, it need not apply
+	 * the rest of the log. */
 	js_signal(g->js, WAIT_PEER);
 	group_command(g, GROUP_OBSERVE, abstains, STR_NONE);
 }
 
-/* The peers are updated for later openings.  Otherwise a group that began on this server alone
- * could, after losing its log, elect this server without the others. */
+/* Updates the account that carries the group's traffic, and the members with which the group is
+ * reopened.  With the old members, a group that began on this server alone could, after losing its
+ * log, elect this server without the others. */
 void
 group_reassign(struct group *g, uint32_t traffic_account, const struct peers *peers, bool joined)
 {

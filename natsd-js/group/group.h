@@ -50,7 +50,8 @@ struct group_ops {
 
 struct groups { /* all Raft groups of this server */
 	uint64_t self;
-	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
+	/* Which run (life) of natsd-raft has last reported; 0 if none has yet. */
+	uint32_t raft_life;
 	struct id_table by_id;
 	/* All open groups; those that a restarted natsd-raft has yet to open come first. */
 	TAILQ_HEAD(, group) list;
@@ -61,7 +62,8 @@ struct groups { /* all Raft groups of this server */
 	/* Id of the encryption key of natsd-raft's files; 0 if they use several, or it is not
 	 * reported yet. */
 	uint64_t key_id;
-	uint64_t in_flight; /* bytes in `pending` and `held` of all groups */
+	/* Bytes of unapplied proposals and of the output that waits for them, over all groups. */
+	uint64_t in_flight;
 	/* natsd-raft has reported every election that this server won before this time; 0: no
 	 * report yet. */
 	int64_t reported_at;
@@ -105,8 +107,9 @@ struct group {
 	/* When the last leader was elected, in ns since the epoch; 0 if there never was one. */
 	int64_t leader_since;
 
-	/* `ready` is the index at which this server has applied all that its leader had at the time
-	 * of the election or the opening.  A leader decides nothing before that. */
+	/* The log index that this server must apply to have all that the leader had when it was
+	 * elected, or when the group was opened.  A leader decides nothing before it has reached
+	 * this index. */
 	uint64_t ready;
 	/* Monotonic time of this server's last takeover as the leader, as reported by
 	 * GROUP_STATUS. */
@@ -137,28 +140,34 @@ struct group {
 	/* Bytes already sent of a batch of proposals that spans several frames. */
 	size_t pieces_sent;
 	struct dirty dirty;
-	/* Output that waits for proposals or reads to be confirmed.  Each record: proposed u64,
-	 * reads_asked u64, PUB frame str32. */
+	/* Outgoing messages that wait until earlier proposals are applied, or a majority confirms
+	 * the leadership.  Each record has the values of `proposed` and `reads_asked` to wait for
+	 * (u64 each), then the PUB frame (str32). */
 	struct fifo held;
 	uint64_t reads_asked, reads_confirmed;
-	uint64_t continued_to; /* index of the last snapshot that is proven to continue the log here */
+	/* Index of the last leader's snapshot that natsd-raft has proven to come from the same
+	 * history as this server's log. */
+	uint64_t continued_to;
 
 	struct {
-		uint64_t entries, bytes; /* applied since the last snapshot */
+		/* Log entries, and their bytes, applied since the last snapshot. */
+		uint64_t entries, bytes;
 		size_t last_size;
 		bool unfinished; /* ops->snapshot has to be called again */
 		/* A snapshot was taken since the group was last opened.  A restart of natsd-raft
 		 * loses snapshots that it had postponed. */
 		bool taken;
-		/* natsd-raft's commit index is behind the entries received here, and it ignores a
-		 * snapshot beyond that index. */
+		/* A snapshot would be too early: natsd-raft ignores one beyond its commit index,
+		 * which is still behind the entries received here. */
 		bool premature;
 		/* The snapshot at log index `index`.  It is sent once the lane's commit number
 		 * `commit` is durable. */
 		struct buf state;
 		uint64_t index, commit;
 		size_t sent;  /* bytes of `state` already sent to natsd-raft */
-		uint64_t cut; /* the store's checkpoint that must finish before `state` is sent */
+		/* Number of the store's checkpoint that must finish before the snapshot is sent to
+		 * natsd-raft. */
+		uint64_t cut;
 		struct timer timer;
 	} compaction;
 };
@@ -201,7 +210,8 @@ bool groups_have_unread_election(const struct jetstream *);
 bool group_is_elected(const struct group *);
 bool group_is_current(const struct group *);
 
-/* group_await_backlog - applying was held up: the group is not current until it has applied what is committed now. */
+/* group_await_backlog - makes this member count as not caught up until it has applied all that is
+ * committed now.  For use after applying was suspended. */
 void group_await_backlog(struct group *);
 /* group_hears_leader - whether this server is the leader, or has recently heard from the leader. */
 bool group_hears_leader(const struct group *);
@@ -224,10 +234,11 @@ enum admission {
 	/* Work that clients can cause without limit; it may use up the whole allowance of bytes in
 	 * flight. */
 	ADMIT_BULK,
-	/* Removals, notes (stream_note.c) and dead letters, which may exceed the limit of
-	 * ADMIT_BULK by a reserve. */
+	/* Removals, expiry and dead letters, which may exceed the normal limit on proposed bytes in
+	 * flight by a reserve. */
 	ADMIT_RESERVE,
-	/* A stream message: like ADMIT_RESERVE, but the Raft logs must also have space for it. */
+	/* A stream message.  It may use the reserve of bytes in flight too, but the Raft logs must
+	 * have space for it. */
 	ADMIT_MESSAGE,
 };
 
