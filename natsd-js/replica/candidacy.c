@@ -7,15 +7,18 @@
 #define RELAY STANCE_RELAY
 #define WATCH STANCE_OBSERVER
 
-/*
- * How a replica takes part in elections, by its own state (rows) and that of the others (columns).
- * An impaired copy campaigns when there is no leader, since a better copy may be unable to win: its
- * log is shorter, or its natsd-js is down.  An unreconciled copy does not relay its log to another
- * unreconciled one, as that election would only restart their wait for a better leader.
- */
+/* How a replica takes part in elections, by its own health (rows) and that of the others (columns).
+ * LEAD: it campaigns and serves.  YIELD: it serves only until another takes over.  RELAY: it
+ * campaigns only to pass its log on.  WATCH: it does neither.
+ * A faulty copy campaigns when there is no leader, since a better copy may be unable to win: its
+ * log is shorter, or its natsd-js is down.  A copy that lacks message ids and removals
+ * (unreconciled) does not relay to another such copy, as that election would only restart their
+ * wait for a better leader. */
 /* clang-format off */
 static const enum stance stances[CLAIMS][CONTESTS] = {
-	/*			unrivalled outranked vacant: reconciled, unreconciled, alone */
+	/* Columns: no healthier copy; a healthier copy; then three for a group without a leader, in
+	 * which the best other candidate is complete, lacks message ids and removals, or does not
+	 * exist. */
 	[CLAIM_FULL]         = { LEAD,      LEAD,            LEAD,       LEAD,         LEAD },
 	[CLAIM_IMPAIRED]     = { LEAD,      YIELD,           LEAD,       LEAD,         LEAD },
 	[CLAIM_UNRECONCILED] = { WATCH,     WATCH,           RELAY,      WATCH,        WATCH },
@@ -30,9 +33,10 @@ candidacy_stance(enum claim claim, enum contest contest)
 	return (stances[claim][contest]);
 }
 
-/* A copy that is merely behind or cut off keeps its full claim: Raft itself stops it from winning,
- * and needs it to campaign.  So does a founder, the only copy with the stream's first messages,
- * since no other member can lead before it has. */
+/* Rates how fit a copy is to lead.  One that is merely behind or cut off is rated fully fit: Raft
+ * itself stops it from winning, and needs it to campaign.  So is the copy from which the group
+ * began, if no worse than damaged: it alone has the stream's first messages, so no other member can
+ * lead before it has. */
 enum claim
 candidacy_claim(struct claimant c)
 {

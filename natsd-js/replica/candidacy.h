@@ -1,8 +1,9 @@
 /*
  * candidacy - who may lead a stream or a consumer, as a pure function.
  *
- * A replica's own state gives it a *claim*, and the other members make up its *contest*.  One table turns the two into its *stance*.
- * fitness.c gathers the facts, and tells natsd-raft the stance.  docs/internals/replication.md shows the table.
+ * One table turns a replica's own health (its *claim*) and that of the other members (its
+ * *contest*) into whether it campaigns and serves (its *stance*).  fitness.c gathers the facts, and
+ * tells natsd-raft the stance.  docs/internals/replication.md shows the table.
  */
 #ifndef NATSD_JS_REPLICA_CANDIDACY_H
 #define NATSD_JS_REPLICA_CANDIDACY_H
@@ -16,8 +17,8 @@ enum claim {
 	CLAIM_IMPAIRED,
 	/* The copy has fetched messages, but still lacks the leader's message ids and removals. */
 	CLAIM_UNRECONCILED,
-	/* The copy cannot apply its log, but that log may be the only one that can win an
-	 * election. */
+	/* The copy cannot apply its Raft log, and so cannot serve.  It may still have to be elected
+	 * to pass that log on, if no other member's is long enough to win. */
 	CLAIM_LOG_ONLY,
 	CLAIM_NONE,
 	CLAIMS
@@ -48,8 +49,9 @@ enum stance {
 
 struct claimant { /* the facts about a stream's replica that decide whether it may lead */
 	enum fitness state;
-	/* What the copy's sync stage allows; but CANDIDACY_FULL once it has to lead as the last
-	 * resort, and CANDIDACY_NONE if the replica has failed. */
+	/* Whether the copy may lead at its stage of catching up (sync.h).  Overridden by
+	 * CANDIDACY_FULL once no better copy can lead, and by CANDIDACY_NONE if the replica has
+	 * failed. */
 	enum candidacy candidacy;
 	/* The group began from this copy, whose messages the Raft log does not describe yet. */
 	bool is_founder;

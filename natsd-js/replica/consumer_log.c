@@ -23,7 +23,8 @@ is_leading(const struct js_consumer *c)
 
 /* ---- proposing the leader's changes ---- */
 
-/* Proposes an OP_DELIVERED item.  ledger.h describes the optional fields after the time. */
+/* Proposes the log item that records a delivery (OP_DELIVERED).  ledger.h describes the item's
+ * optional fields. */
 static void
 log_delivered(const struct proposal *p, struct position at, uint64_t attempt, int64_t time)
 {
@@ -208,9 +209,10 @@ record(struct js_consumer *c, const struct consumer_event *e)
 
 /* ---- taking the lead ---- */
 
-/* The committed value of progress.settled_from, which moves when the consumer's filter changes.
- * Only a natsd leader logs it (l->bounded); otherwise this member relies on the filter changes that
- * it has seen itself. */
+/* Returns the stream sequence below which, by its committed state, the consumer may have skipped
+ * messages that match its present filters, because it had other filters then.  Only a natsd leader
+ * logs this sequence; without that, the filter changes that this member has seen itself count
+ * too. */
 static uint64_t
 committed_settled_from(const struct js_consumer *c)
 {
@@ -269,7 +271,8 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 	consumer_changed(c, 0);
 }
 
-/* Proposes the snapshot that consumer_log_prepare_lead has encoded, then the changes made since. */
+/* Proposes the consumer's existing state as a snapshot, then the changes made while that snapshot
+ * was being built. */
 static void
 log_snapshot(struct replica *r)
 {
@@ -421,8 +424,9 @@ apply_item(struct group *g, const struct log_item *item)
 	return (RESULT_OK);
 }
 
-/* A log that was lost is applied again from its start.  Unless it begins with a snapshot, the
- * committed state (the ledger) has to be cleared first. */
+/* Applies a committed item of a consumer's log.  A log that was lost is applied again from its
+ * start.  Unless it begins with a snapshot, the committed state (the ledger) has to be cleared
+ * first. */
 static enum result
 apply(struct group *g, const struct log_item *item)
 {
@@ -477,8 +481,9 @@ status(struct js_consumer *c)
 	if (!consumer_is_replicated(c))
 		return ((struct consumer_log_status){ &c->progress, c->progress.settled_from,
 		    .provisional = replica_lacks_start(r), .pauses = r->parks });
-	/* `followed` is false for a follower that is leaving its group: it has copied the ledger
-	 * into the consumer, and the ledger is about to be freed. */
+	/* A follower that is leaving its Raft group no longer tracks the committed state
+	 * (`followed` is false): it has copied that state into the consumer, and is about to free
+	 * it. */
 	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
 	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
 	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0,

@@ -45,8 +45,9 @@ struct audit {
 	uint64_t head;	     /* the leader's first sequence, if that is below this member's */
 	uint64_t term;	     /* the Raft term in which the leader was asked */
 	uint64_t difference; /* XOR of this copy's digest and the leader's */
-	uint64_t seen_at;    /* this member's applied index when it first saw `difference` */
-	unsigned rounds;     /* number of replies that have shown the same `difference` */
+	/* This member's applied log index when it first saw the present mismatch of digests. */
+	uint64_t seen_at;
+	unsigned rounds;     /* number of the leader's replies that showed the same mismatch */
 	/* A differing range is compared message by message up to this sequence. */
 	uint64_t examined;
 	/* Followers whose digest equalled this copy's in the last round, including this one. */
@@ -117,8 +118,9 @@ copy_audit_take_request(struct request *rq, void *replica)
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
-	/* A follower only confirms an equal digest, which the requester includes once it has seen a
-	 * difference from the leader. */
+	/* A follower replies only if its digest equals the one in the request.  A requester that
+	 * differs from the leader includes its own, to learn whether the leader is the one that is
+	 * wrong. */
 	if (r->duty != DUTY_LEAD) {
 		if (pick(body, "digest").kind == JSON_NUMBER && pick_u64(body, "digest") == digest_of(r, first, last, &result) &&
 		    result == RESULT_OK)
@@ -218,7 +220,8 @@ choose_slice(struct stream *stored, struct audit *a)
 {
 	uint64_t first = stream_first_seq(stored), last = stream_last_seq(stored);
 
-	/* An empty copy compares its last sequence, so that it asks the leader too. */
+	/* An empty copy has no range to compare; it uses its last sequence, so that it is still
+	 * checked against the leader. */
 	if (a->head == 0 && a->first < first)
 		a->first = a->first == 0 && first > last ? last : first;
 	if (a->first == 0 || a->first > last)
@@ -375,8 +378,8 @@ step(struct replica *r, struct audit *a, int64_t now)
 		a->first = 0;
 		return;
 	}
-	/* Only a natsd leader sets noted_term, and only a natsd answers, so it is worth asking
-	 * again. */
+	/* Only a natsd answers requests for digests.  Ask again if this term's leader is one, as
+	 * shown by its having logged the stream's configuration. */
 	if (r->log.noted_term == a->term)
 		a->at = now + ASK_AGAIN_NS;
 	ask(r, a);

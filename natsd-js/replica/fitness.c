@@ -86,8 +86,9 @@ is_last_resort(const struct replica *r)
 	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false));
 }
 
-/* Having been elected permits a last-resort copy to lead, unless it is an observer, which is
- * elected only to replicate its log to the others. */
+/* Whether the copy has caught up far enough to serve as the leader.  One that still lacks message
+ * ids and removals may if no complete copy can, or if it is elected, unless it was elected only to
+ * replicate its log to the others (an observer). */
 bool
 fitness_may_lead(const struct replica *r)
 {
@@ -184,7 +185,7 @@ state_named(struct str name)
 	return (FITNESS_CATCHING_UP);
 }
 
-/* A report takes the place of its sender's last one, or else of the oldest. */
+/* Stores a peer's health report in place of that peer's last one, or else of the oldest. */
 static void
 keep_report(struct asset *a, const struct fitness_report *report)
 {
@@ -213,8 +214,8 @@ fitness_take_report(struct request *rq, void *cluster)
 	report.last_seq = pick_u64(body, "last_seq");
 	report.lost_removals = pick_bool(body, "lost_removals");
 	report.unreconciled = pick_bool(body, "unreconciled");
-	/* A copy that merely lags gets later messages from the log, so its last sequence limits the
-	 * comparison only while it is catching up. */
+	/* Compare the peer's lost messages with ours.  Messages after its last sequence count as
+	 * missing only while it is catching up: a copy that merely lags gets them from the log. */
 	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
 		report.losses = loss_match_report(r->stream->stored, report.losses, body,
 		    report.state == FITNESS_CATCHING_UP ? report.last_seq : UINT64_MAX);
@@ -400,8 +401,9 @@ is_vacant(const struct group *g)
 	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
 }
 
-/* This waits twice LAST_RESORT_NS, so that a member that may lead as the last resort is elected
- * first: its log may have the missing messages. */
+/* Whether the group has no leader, all other assigned servers are catching up, and this copy has
+ * the highest last sequence.  False for twice LAST_RESORT_NS, so that a member that lacks only
+ * message ids and removals is elected first: its log may have the missing messages. */
 bool
 fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
 {
@@ -515,9 +517,10 @@ resign_meta_if_stuck(const struct replica *r)
 		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
-/* A copy that has recovered sends one more report only if it had reported lag, which stream info
- * shows.  Other reports just expire, so that copies that recover together cause no change of
- * leader. */
+/* Reviews the replica's health.  An unhealthy copy of a stream reports to the other servers and
+ * asks for repair.  A copy that has recovered sends one more report only if it had reported lag,
+ * which stream info shows.  Other reports just expire, so that copies that recover together cause
+ * no change of leader. */
 void
 fitness_tend(struct replica *r)
 {

@@ -38,13 +38,17 @@ struct fitness_report {
 };
 
 struct standing { /* the health of a stream's replica, as it is acted on and reported */
-	/* The result of fitness_of, except that some faults count only after they have lasted a
-	 * while. */
+	/* The copy's health as fitness_of judges it, except that some faults count only after they
+	 * have lasted a while. */
 	enum fitness state;
-	int64_t differs_since; /* since when fitness_of has differed from `state`; 0: it agrees */
-	int64_t fit_at;	       /* when `state` last was FITNESS_FIT */
+	/* Since when the copy's actual health has differed from `state`, which follows it with a
+	 * delay; 0 if they agree. */
+	int64_t differs_since;
+	int64_t fit_at;	       /* when the copy last counted as healthy */
 	int64_t gives_way_at, report_at;
-	uint64_t unlisted; /* where the next report continues its list of lost messages */
+	/* The sequence at which the next health report continues a list of lost messages that is
+	 * too long for one. */
+	uint64_t unlisted;
 	bool reported_lag; /* the last report said that this copy lacks log entries */
 	enum { GETS_ANSWERED, GETS_AS_LEADER, GETS_NONE } direct_gets;
 	/* Request for the stream state of members that do not report their lost messages. */
@@ -52,8 +56,8 @@ struct standing { /* the health of a stream's replica, as it is acted on and rep
 };
 
 struct rival { /* back-off for a healthier copy that fails to become the leader */
-	/* Until when the healthier copy is ignored so that this replica may lead, and that period's
-	 * length in ns. */
+	/* A healthier copy that has failed to become the leader is ignored until this time, so that
+	 * this replica may lead.  `span` is that period's length in ns. */
 	int64_t passed_over_until, span;
 };
 

@@ -18,7 +18,9 @@ struct reconciliation {
 	uint64_t asked, answered;
 
 	struct id_cursor cursor;
-	uint64_t process; /* identifies the leader's process for which `cursor` is valid */
+	/* Identifies the leader's natsd-js process; the position in its list of message ids
+	 * (`cursor`) is valid only in that process. */
+	uint64_t process;
 	struct fifo ids;  /* message ids that are received and not stored yet */
 
 	struct seq_gaps gaps;
@@ -231,8 +233,8 @@ await_leader(struct replica *r, struct reconciliation *x)
 	return (WAIT_PEER);
 }
 
-/* Does the work of the present sync stage.  RESULT_OK means that the replica has entered another
- * one. */
+/* Does the work of the copy's present stage of catching up with its leader (sync.h).  RESULT_OK
+ * means that it has entered another stage. */
 static enum result
 advance(struct replica *r, struct reconciliation *x)
 {

@@ -157,8 +157,8 @@ may_discard(const struct replica *r, const struct asset *a)
 	    (stream_state_is_lost(r->stream->stored) || !has_only_copy_of_consumer(a)));
 }
 
-/* may_discard is checked again, because consumers may have been assigned here since the leader was
- * asked. */
+/* Whether this unreadable copy is to be deleted now and fetched again.  The conditions are checked
+ * once more, because consumers may have been assigned here since the leader was asked. */
 bool
 refetch_discards(const struct replica *r, const struct asset *a)
 {

@@ -207,8 +207,9 @@ replica_reject(struct replica *r, unsigned op)
 	return (RESULT_ERROR);
 }
 
-/* The caller has to call fitness_review.  That is not done here, since several stages may pass in
- * one turn. */
+/* Moves the copy to the stage of catching up (sync.h) that follows from the event.  The caller must
+ * then update its part in elections with fitness_review; that is not done here, since several
+ * stages may pass in one turn. */
 void
 replica_sync(struct replica *r, enum sync_event event)
 {
@@ -323,10 +324,9 @@ abandons_restore(struct replica *r)
 	return (a != NULL && (a->applied == NULL || a->applied->state.n > 0));
 }
 
-/*
- * The server that has restored a stream may lose the lead before it has logged its snapshot.  Any other
- * member would then serve an empty stream, so it hands the lead back.
- */
+/* Whether this elected but empty copy must leave the leadership to the server that restored the
+ * stream; if so, hands it back.  That server may lose the leadership before it has logged its
+ * snapshot, and any other member would then serve an empty stream. */
 static bool
 awaits_founder(struct replica *r)
 {
@@ -431,8 +431,8 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
 
 	fitness_review(r);
-	/* Being current does not prove that the restored stream has arrived: the log's first entry
-	 * comes before the stream's snapshot. */
+	/* Having caught up with the log does not prove that the restored stream has arrived: the
+	 * log's first entry comes before the stream's snapshot. */
 	if (r->awaits_restore && group_is_current(g) && !sync_is_fetching(r->log.stage) &&
 	    (r->log.configured != 0 || r->log.noted_term != 0 || stream_last_seq(r->stream->stored) > 0))
 		r->awaits_restore = false;
@@ -692,9 +692,10 @@ await_consumer_assignments(struct replica *r)
 	return (RESULT_OK);
 }
 
-/* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
- * serve alone again, and give out sequences that the log has used.  Only the process that stores this knows that the
- * group is new: a copy that is loaded as LOGGING_PARTIAL may have had a log, and lost it. */
+/* Opens the replica's Raft group.  A copy that has served without peers first stores that it has a
+ * group: after a crash it would otherwise serve alone again, and give out sequences that the log
+ * has used.  Only the process that stores this opens the group as new; after a restart, an empty
+ * log may be a lost one. */
 static enum result
 join(struct replica *r, const struct membership *m, bool created, bool has_served)
 {

@@ -61,13 +61,17 @@ enum start { /* whether a consumer has chosen its first sequence */
 	START_CHOSEN,
 	START_OPEN,
 	START_SEEKING,	 /* a task is searching the stream for the first sequence */
-	START_OVERTAKEN, /* the log has supplied the first sequence; the search may still run */
+	/* The Raft log has supplied the consumer's first sequence; the local search for it may
+	 * still run. */
+	START_OVERTAKEN,
 };
 
 enum departure { /* how far a replica has come in leaving its Raft group */
 	DEPARTURE_NONE,
 	DEPARTURE_DRAINING,
-	DEPARTURE_HAS_LEDGER, /* still draining, and the consumer has copied the committed state */
+	/* The replica is still leaving its group, and the consumer has already copied the committed
+	 * state. */
+	DEPARTURE_HAS_LEDGER,
 };
 
 enum tenure {		 /* whether the cluster still assigns a stream's copy to this server */
@@ -92,11 +96,11 @@ struct refetch {
 	 * leader has said so. */
 	uint64_t term, from;
 	uint64_t shared_above; /* messages lost above this sequence are lost on every copy */
-	/* The sequences up to which the leader has read its messages, has been asked to, and has
-	 * to. */
+	/* Progress of the check that the leader can read its messages: the last sequence that it
+	 * has read, the last that it was asked to read, and the last that it has to read. */
 	uint64_t verified, asked, end;
-	/* For an offline copy: the leader that is verifying, and the number of sequences per
-	 * request. */
+	/* For the repair of an unreadable copy: the peer id of the leader that is checking that it
+	 * can read its own messages, and the number of sequences per request. */
 	uint64_t leader, span;
 };
 
@@ -108,14 +112,14 @@ struct stream_log {
 	/* Term of the leader that puts configuration changes into the stream's log (stream_note.c);
 	 * 0 if they are taken directly from the meta log. */
 	uint64_t noted_term;
-	/* Meta log index that covers the last configuration in the stream's log, and the
-	 * assignments of restored consumers. */
+	/* The meta log index that this server must have applied to know the last configuration in
+	 * the stream's log, and the consumers restored with the stream; 0 if none. */
 	uint64_t configured;
 	/* This server's peer id when the copy was last matched to its assignment; 0 if not
 	 * known. */
 	uint64_t member;
-	/* Only partly stored: whether the stage is `unreconciled` (sync.h), and where a truncation
-	 * began. */
+	/* The copy's stage of catching up with its leader (sync.h).  A restart keeps only whether
+	 * message ids and removals must still be fetched, and where a truncation began. */
 	enum sync_stage stage;
 	bool replaying; /* the entries being applied have messages that the store already holds */
 	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
@@ -128,25 +132,32 @@ struct stream_log {
 	/* How often the other servers were asked whether the stream was deleted, while the meta log
 	 * was current. */
 	unsigned inquiries;
-	struct name_walk *released; /* position of orphans_release among the consumers */
+	/* Cursor over the consumers of an unassigned stream while orphans_release removes their
+	 * replicas. */
+	struct name_walk *released;
 	/* A sequence below this copy's first that the leader still has, from which the repair must
 	 * fetch; 0 if none. */
 	uint64_t missed_head;
 
 	/* The members from `config_note` to `senders` are maintained by the leader. */
-	/* Numbers of the last proposals of a new configuration, and of an expiry. */
+	/* Serial numbers of this leader's last Raft proposals to change the configuration, and to
+	 * expire messages. */
 	uint64_t config_note, expiry_note;
 	uint64_t last_proposed; /* the stream's last sequence, counting the proposals in flight */
-	/* Proposals up to this number may change any subject, so checks that depend on a subject
-	 * wait for them. */
+	/* Serial number of the last proposal for which it is not recorded which subjects it
+	 * changes.  Checks that depend on a subject's messages wait until it is applied. */
 	uint64_t barrier;
-	bool tracking;		 /* proposals after `barrier` are recorded in `touched` */
-	struct id_table touched; /* hashes of subjects and message ids in flight */
-	/* The entries of `touched` in the order of their proposals: proposal number u64, hash
-	 * u64. */
+	/* The subjects and message ids of proposals are recorded in `touched`.  Off until a publish
+	 * check first needs them. */
+	bool tracking;
+	/* Maps the hash of each subject and message id in an unapplied proposal to the last such
+	 * proposal. */
+	struct id_table touched;
+	/* The subject and message id hashes of `touched`, oldest first, to drop each once its
+	 * proposal is applied.  Each record: proposal number u64, hash u64. */
 	struct fifo touches;
-	/* Filters (str32) of the purges with "keep" whose first remaining sequence is not logged
-	 * yet. */
+	/* Subject filters (str32) of applied purges that keep the newest messages.  For each, the
+	 * leader has yet to log a second purge up to the first message that was kept. */
 	struct fifo purges;
 	LIST_HEAD(, catchup_sender) senders;
 
@@ -176,10 +187,15 @@ struct stream_log {
 	/* At the last count, some of the stream's consumers were missing or not yet loaded on this
 	 * server. */
 	bool lacks_consumers;
-	uint64_t counted_in; /* the cluster's `currency` at the last host_count_consumers */
-	uint64_t counted_at; /* the meta log's applied index at the last host_count_consumers */
-	/* The term in which a majority of the members knew no consumer that is unknown here; 0 if
-	 * none. */
+	/* How often this server had caught up with or fallen behind the meta log
+	 * (cluster->currency) when it last counted the stream's consumers.  The count is stale if
+	 * that has changed. */
+	uint64_t counted_in;
+	/* The meta log's applied index when this server last checked that it has all of the
+	 * stream's consumers. */
+	uint64_t counted_at;
+	/* The Raft term in which a majority of the stream's members confirmed that they know no
+	 * newer consumer than this server does; 0 if none. */
 	uint64_t consumers_agreed_term;
 	/* Position among the restored consumers, which must all be assigned before the stream's
 	 * first log is opened. */
@@ -205,22 +221,26 @@ struct replica {
 	enum duty duty;
 	enum departure departure;
 	enum step_down step_down;
-	/* While the leader steps down: the number that endpoints_withdraw returned for ending its
-	 * subscriptions; otherwise 0. */
+	/* While the leader steps down: the serial number of its request to unsubscribe, used to ask
+	 * whether messages may still arrive (withdrawal_is_pending); otherwise 0. */
 	uint64_t withdrawal;
 	int64_t resume_until;
 	int64_t leads_since; /* monotonic; requests that arrived earlier were for another leader */
-	/* The group's `took_over_at` when this replica began to lead, kept after it leaves the
-	 * group. */
+	/* Monotonic time at which this server last took over as the Raft leader.  Copied from the
+	 * group, so that it is still known after the replica leaves the group. */
 	int64_t took_over_at;
 	struct rival rival;
-	bool parks;	 /* requests wait for this replica; counted in its stream's `parking` */
+	/* Requests are being postponed until this replica can serve them.  Its stream counts such
+	 * replicas in `parking`. */
+	bool parks;
 	bool confirmed;	 /* the assignment is known to be still valid since the server's start */
 	bool awaits_log; /* a request is waiting for proposals in flight to be applied */
 	/* A restart may have interrupted the stream's restore here, so only a peer could have the
 	 * messages. */
 	bool unrestored;
-	bool awaits_restore; /* another server restores the stream, and this copy has not been current yet */
+	/* Another server restores the stream from a backup, and this copy has not caught up with it
+	 * yet. */
+	bool awaits_restore;
 	/* Delivery is stopped because a member does not support a setting of the consumer, and the
 	 * error has been logged. */
 	bool held_back;
@@ -230,8 +250,8 @@ struct replica {
 	char *failure; /* why the replica cannot apply its log; NULL if it can */
 	struct timer timer;
 	struct endpoint *endpoints;
-	/* The running poll of the stream's members, as before a new consumer is confirmed; may be
-	 * NULL. */
+	/* The running poll of which of the stream's servers respond, used for example before a new
+	 * consumer is confirmed to the client; NULL if there is none. */
 	struct roll_call *roll_call;
 	/* The snapshot that a consumer is preparing to begin its Raft log with; may be NULL. */
 	struct founding *founding;
@@ -260,8 +280,9 @@ replica_has_log(const struct replica *r)
 	return (r->logging != LOGGING_NONE);
 }
 
-/* replica_is_assigned - false for a suspected or declared orphan.  Such a copy serves nothing, and
- * a catalogue entry of the same name does not refer to it. */
+/* replica_is_assigned - false if the cluster does not, or may not, assign this copy to this server
+ * any more.  Such a copy serves nothing, and a catalogue entry of the same name does not refer to
+ * it. */
 static inline bool
 replica_is_assigned(const struct replica *r)
 {
@@ -357,7 +378,8 @@ void replica_lose_log(struct group *);
 /* replica_track_logged - called after each applied item.  Notes that the log now describes the
  * replica's state, and schedules compaction after a snapshot item. */
 void replica_track_logged(struct replica *, const struct log_item *);
-/* replica_sync - moves the copy to the sync stage (sync.h) that follows from the event. */
+/* replica_sync - moves the copy to the stage of catching up with its leader (sync.h) that follows
+ * from the event. */
 void replica_sync(struct replica *stream, enum sync_event);
 /* replica_replay - reopens the Raft group, so that its snapshot and log are applied again. */
 void replica_replay(struct replica *);
@@ -459,17 +481,19 @@ void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
-/* note_apply - applies a committed note (see stream_note.c).  own: this server proposed it.
+/* note_apply - applies a committed note, natsd's own log item for configuration changes and expiry.
+ * own: this server proposed it.
  * note_before_item - called before any other item.  If the item's leader writes no notes, returns
  * WAIT_PEER once, so that the configuration is taken from the meta log first. */
 enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
-/* note_apply_summary - applies the note of a snapshot; `note` is empty if the snapshot has none. */
+/* note_apply_summary - applies the configuration and other state that natsd adds to a stream's
+ * snapshot (its note).  `note` is empty if the snapshot has none. */
 enum result note_apply_summary(struct replica *, struct str note);
 enum result note_before_item(struct replica *, const struct log_item *);
 void note_tend(struct replica *);
 
-/* note_summarize - appends a snapshot's note to the source positions that are encoded in
- * `sources`. */
+/* note_summarize - adds natsd's own state, such as the configuration, to a stream's snapshot.  It
+ * is appended to the encoded `sources` as an extra source, which nats-server ignores. */
 void note_summarize(struct replica *, struct stream_summary *, struct buf *sources);
 struct str note_of_summary(const struct stream_summary *);
 
@@ -512,7 +536,8 @@ struct founding {
 	struct ledger state;
 	uint64_t from; /* sequence of the next pending delivery to copy into `state` */
 	bool encoded;
-	struct buf snapshot; /* empty until all deliveries are copied */
+	/* The encoded state; empty until all pending deliveries are copied. */
+	struct buf snapshot;
 	/* Changes of the consumer since copying began, which are logged after the snapshot. */
 	struct buf lost; /* array of struct position: deliveries dropped after they were copied */
 	bool moved;
@@ -551,8 +576,9 @@ uint64_t catchup_lag(const struct replica *, uint64_t peer);
 /* ---- copy_audit.c ---- */
 
 void copy_audit_tend(struct replica *);
-/* copy_audit_ask - asks the group for the digest of the messages `first` to `last`.  Completes and sends
- * `body`, which the caller has begun.  call_part() of each reply is `last`. */
+/* copy_audit_ask - asks the stream's members for a hash of the messages `first` to `last`.
+ * Completes and sends the JSON `body`, which the caller has begun.  Replies are tagged with `last`,
+ * which call_part() returns. */
 void copy_audit_ask(const struct replica *, const struct call *, uint64_t first, uint64_t last, struct json_out *body);
 void copy_audit_take_request(struct request *, void *replica);
 /* copy_audit_leader_evicts - whether this follower can expect its leader to evict old messages when
@@ -618,12 +644,16 @@ struct roll_call {
 	uint64_t meta_index;
 	int64_t ask_at, interval;
 	struct peers present;
-	struct peers counted; /* the peers whose reply had the JSON member "assigned" */
+	/* The peers whose reply said up to which meta log index they know the stream's consumers;
+	 * older releases do not say. */
+	struct peers counted;
 	uint64_t term;	      /* term of the stream's group when the roll call began */
 	/* The highest values in the replies: the stream's last sequence, its log's applied index,
-	 * and consumer_sets_last_index(). */
+	 * and the meta log index of the last change to the stream or its consumers. */
 	uint64_t last_seq, applied, assigned;
-	uint64_t used; /* the highest log_revival_last_used() in the replies */
+	/* The highest sequence used by a message or consumer on any replying peer that has lost the
+	 * Raft log; 0 if none. */
+	uint64_t used;
 	/* Among the peers that have lost the log and can lead, the one with the highest last
 	 * sequence, and that sequence. */
 	uint64_t fullest, fullest_seq;

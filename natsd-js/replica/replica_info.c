@@ -171,8 +171,8 @@ replica_log_fault(const struct replica *r)
 	    "node write error: its log cannot be written");
 }
 
-/* Faults of the stream's store are left out here: they are reported with the stream, as on a single
- * server. */
+/* Returns why the replica is unhealthy, or NULL.  Faults of the stream's store are left out here:
+ * they are reported with the stream, as on a single server. */
 const char *
 replica_fault(const struct replica *r)
 {

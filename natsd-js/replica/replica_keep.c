@@ -11,7 +11,8 @@
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
 #define FLAGS_OFFSET (5 * 8 + 4)
-/* Size of the stored fields between the group's name and the byte for replica_lost_meta_log. */
+/* Bytes in a stream's stored replica record between the Raft group's name and the flag that the
+ * meta log was lost. */
 #define STREAM_FIELDS_BYTES (5 * 8)
 #define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX)
 
@@ -184,7 +185,8 @@ replicas_load(struct js_stream *s)
 		js_stream_read_keys(s, KEY_PREFIX, load_of_consumer, s);
 }
 
-/* A shorter record, written by an older release, is padded with zeros up to the mark. */
+/* Sets the flag "the meta log was lost" in the stored replica record of a stream that is not
+ * loaded.  A shorter record, written by an older release, is padded with zeros up to the flag. */
 enum result
 replica_mark_meta_loss(struct stream *stored)
 {

@@ -1,5 +1,5 @@
 /*
- * Committed items of a stream's log become the proposals that a single server applies.
+ * Applies the committed items of a stream's Raft log, through the code that a single server uses.
  *
  * Messages carry their sequence, so one that is stored already is passed over.  Another message
  * under that sequence shows that the copy has diverged, and it is set aside as an orphan.
@@ -63,7 +63,8 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	return (result);
 }
 
-/* The log has made the message durable, so the reply does not wait for the stream's lane. */
+/* Sends the publisher its acknowledgement.  The Raft log has made the message durable, so the reply
+ * does not wait for the stream's store. */
 static void
 acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 {
@@ -80,9 +81,9 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
-/* Sets the copy aside as an orphan if a replayed message is not the one stored under its sequence.
- * This is checked only under a natsd leader, since a nats-server may count the entries without a
- * sequence differently. */
+/* Takes the copy out of service, keeping its data, if a replayed message is not the one stored
+ * under its sequence.  This is checked only under a natsd leader, since a nats-server may count the
+ * entries without a sequence differently. */
 static enum result
 check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
 {
@@ -167,7 +168,8 @@ add_to_batch(struct replica *r, const struct op_message *m, struct str item)
 		reject_batch(r);
 }
 
-/* If this takes several turns, requests are parked: readers see all of the batch or nothing. */
+/* Stores the messages of a complete atomic batch.  If this takes several turns, requests wait, so
+ * that readers see all of the batch or nothing. */
 static enum result
 store_batch(struct replica *r, uint64_t index)
 {
@@ -354,7 +356,7 @@ take_range(struct replica *r, struct str body)
 	    stream_store_copy(r, &(struct op_message){ .time = 0 }, gap.first + gap.count - 1, false));
 }
 
-/* ---- the group ---- */
+/* ---- callbacks of the stream's Raft group ---- */
 
 static enum result
 take_item(struct replica *r, const struct log_item *item, unsigned op, struct str body)
@@ -440,7 +442,8 @@ changed(struct group *g)
 	check_history(r);
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
-	/* Applying an item also advances the reconciliation, but no further item may come. */
+	/* Continue to fetch the leader's message ids and removals.  Applying an item does that too,
+	 * but no further item may come. */
 	if (g->applied.index > 0 && r->stream->offline == NULL && replica_is_assigned(r) && !sync_is_cutting(r->log.stage))
 		group_resume(g, reconcile_advance(r));
 	replica_group_changed(r);

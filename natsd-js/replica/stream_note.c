@@ -1,18 +1,19 @@
 /*
- * Notes put into a stream's log what nats-server leaves to each replica: the moment at which a new
- * configuration takes effect, expiry, and the stream's annex.  All natsd members thereby remove the same
- * messages, and one that is behind or cut off removes none.
+ * A note is natsd's own item in a stream's Raft log.  It fixes for all members what nats-server
+ * leaves to each replica, chiefly when a new configuration takes effect and when messages expire.
+ * All natsd members thereby remove the same messages, and one that is behind or cut off removes
+ * none.
  *
  * In the log a note is the member "natsd" of an empty OP_DELETE_RANGE, and in a snapshot the identity of a
  * source without a valid name.  Other servers pass over both.
  *
- *	last_seq	of the stream at that place; a store that is further has applied the note before
- *	config		with meta_index, the entry of the meta log from which it is
- *	term		in a snapshot: of the leader whose notes order the configuration
- *	time		what is due by then expires
- *	annex		see stream/annex.h
- *	letters		in a snapshot: the receipts of dead letters (letters.h)
- *	forget		an origin whose receipts end here
+ *	last_seq	the stream's last sequence then; a store beyond it has applied the note
+ *	config		the configuration; meta_index is the meta log entry that assigned it
+ *	term		in a snapshot: the Raft term of the leader that writes notes
+ *	time		messages that are due by this time expire
+ *	annex		the last message's time and id, and the positions of sources
+ *	letters		in a snapshot: receipts, which record the stored dead letters (letters.h)
+ *	forget		a sender of dead letters whose receipts are dropped
  *	mirrored	a mirror has caught up with its origin, here or before
  *
  * A natsd leader begins its term with a note.  Under any other leader a replica takes its configuration
@@ -30,14 +31,15 @@
 #include "natsd-js/stream/markers.h"
 
 #define SNAPSHOT_SOURCE STR(" natsd")
-/* A leader that has logged no note for this long after its election is assumed to write none. */
+/* A natsd leader begins its term by logging the stream's configuration (a note).  One that has not
+ * done so this long after its election is assumed to log no notes. */
 #define FIRST_NOTE_NS	(3 * NS_PER_S)
 
 enum { WITH_TIME = 1, WITH_ANNEX = 2, WITH_MIRRORED = 4 };
 
 struct note {
 	unsigned with;
-	const struct stream_config *config; /* may be NULL */
+	const struct stream_config *config; /* the configuration to log; NULL for none */
 	uint64_t meta_index;
 	struct str forget;
 };
@@ -130,7 +132,8 @@ newer_config(const struct replica *r)
 	return (NULL);
 }
 
-/* Requests wait while a new configuration is in flight, since they are checked against the applied
+/* Proposes the assigned configuration if it is new, or else the present one at the start of a term.
+ * Requests wait while a new configuration is in flight, since they are checked against the applied
  * one. */
 void
 note_config(struct replica *r, bool begins_term)
@@ -148,8 +151,9 @@ note_config(struct replica *r, bool begins_term)
 	stream_config_free(config);
 }
 
-/* An expiry that is not proposed now is not lost: the expiry timer is set again by each note that
- * is applied, including the first one of a new leader. */
+/* On the leader, logs an expiry, the positions of sources, or that a mirror has caught up.  An
+ * expiry that is not proposed now is not lost: the expiry timer is set again by each note that is
+ * applied, including the first one of a new leader. */
 enum result
 note_propose(struct js_stream *s, enum log_note note)
 {
@@ -179,7 +183,7 @@ note_propose(struct js_stream *s, enum log_note note)
 	return (RESULT_OK);
 }
 
-/* ---- leaders that write no notes ---- */
+/* ---- under leaders that do not log configuration changes and expiry ---- */
 
 static void
 follow_meta_log(struct replica *r)
@@ -199,8 +203,9 @@ note_before_item(struct replica *r, const struct log_item *item)
 	return (WAIT_PEER);
 }
 
-/* Has an interest stream's consumers counted again once the meta log is applied up to
- * log.configured.  Until then the stream removes no messages. */
+/* For a stream with interest retention: once the meta log has caught up with the stream's
+ * configuration, schedules the check that all its consumers exist here.  Until then the stream
+ * removes no messages. */
 static void
 tend_count(struct replica *r)
 {

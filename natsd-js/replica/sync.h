@@ -17,19 +17,22 @@ enum sync_stage {
 	 * lacks. */
 	SYNC_TRIM,
 	SYNC_CUT, /* the copy removes its messages from the first lost or differing one on */
-	/* The last attempt at SYNC_CUT failed, so only requests that free space are served. */
+	/* Truncating the copy for a repair has failed, so only requests that free space are
+	 * served. */
 	SYNC_CUT_FAILS,
 	SYNC_FETCH,  /* the copy fetches from the leader the messages that the log no longer has */
 	SYNC_IDS,    /* the copy fetches the message ids within the duplicate window */
 	SYNC_GAPS,   /* the copy fetches the list of sequences that the leader has removed */
-	SYNC_REMOVE, /* the copy removes the sequences listed in SYNC_GAPS */
-	/* The copy applies its log up to where the leader made the list of SYNC_GAPS, skipping the
-	 * listed messages. */
+	SYNC_REMOVE, /* the copy removes the messages that the leader has listed as removed */
+	/* The copy applies its log up to the entry at which the leader listed its removed messages,
+	 * and skips those messages. */
 	SYNC_REPLAY,
-	/* The disk is full, and the copy asks for the leader's removals to make room.  It still
-	 * matches its position in the log. */
+	/* The disk is full, and the copy asks which messages the leader has removed, to make room.
+	 * Its contents are still exactly the result of the log entries that it has applied. */
 	SYNC_FULL,
-	SYNC_ROOM_GAPS, /* like SYNC_FULL, for a copy that may not match its log position */
+	/* The disk is full and the copy asks what the leader has removed, as in SYNC_FULL, but its
+	 * contents may differ from the result of the log entries that it has applied. */
+	SYNC_ROOM_GAPS,
 	/* To make room, the copy applies the leader's removals ahead of its log. */
 	SYNC_ROOM_REMOVE,
 	SYNC_DISCARD, /* the copy is offline, and is deleted so that it can be fetched anew */
@@ -42,8 +45,8 @@ enum sync_event {
 	SYNC_REOPENED, /* the Raft group was reopened or reset, so only stored progress remains */
 	SYNC_GOT_SNAPSHOT, /* a leader's snapshot has arrived, and the copy has all its messages */
 	SYNC_LACKS_MESSAGES, /* a snapshot or log entry shows that the copy lacks messages */
-	/* Damage has destroyed the record of removed messages, or the copy was loaded with its
-	 * reconciliation unfinished. */
+	/* Damage has destroyed the record of removed messages, or a restart has interrupted the
+	 * fetching of the leader's message ids and removals. */
 	SYNC_LACKS_REMOVALS,
 	SYNC_LACKS_ROOM, /* the disk is full, and the copy holds messages that the leader removed */
 	/* The copy has a differing digest or has lost messages, and the leader has all messages
