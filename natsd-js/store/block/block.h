@@ -23,19 +23,24 @@
 struct extent {
 	uint32_t at, bytes;
 	struct large *large; /* holds the record's bytes; NULL: they are in the file */
-	bool unwritten;	     /* the write has failed, so the extent owns `large` until its block is rewritten */
+	/* The write has failed, so the record stays in memory, in `large`, until its block is
+	 * rewritten. */
+	bool unwritten;
 };
 
 enum block_file {
 	BLOCK_FILE_MADE,
 	BLOCK_FILE_NONE,  /* no file yet; the next checkpoint creates it */
-	BLOCK_FILE_STALE, /* the next checkpoint replaces a file left by an unfinished one */
+	/* A file left by an unfinished checkpoint exists; the next checkpoint replaces it. */
+	BLOCK_FILE_STALE,
 };
 
 enum block_detail {
 	BLOCK_SUMMARY,	    /* only the totals from the stream's state file are loaded */
-	BLOCK_DEAD_KNOWN,   /* `dead` is complete; `steps` has only the messages appended since opening */
-	BLOCK_PLACES_KNOWN, /* `steps` is complete, too */
+	/* The bitmap of removed messages is loaded.  Offsets are known only for the messages
+	 * appended since the store opened. */
+	BLOCK_DEAD_KNOWN,
+	BLOCK_PLACES_KNOWN, /* the table of message offsets is loaded too */
 };
 
 enum block_hashes {
@@ -72,11 +77,15 @@ struct block {
 	 * of all. */
 	uint32_t synced, cut, len;
 	uint32_t link;		   /* checksum of the last record, which the next record repeats */
-	uint32_t again;		   /* offset of the second copy of the latest removal records */
-	const uint8_t *flight;	   /* bytes [synced, cut), owned by the running checkpoint */
-	struct buf kept;	   /* holds bytes [synced, cut) after that checkpoint has failed */
-	struct buf tail;	   /* bytes [cut, len), which wait for the next checkpoint */
-	struct extent *extents;	   /* large records in [synced, len); the buffers above omit them */
+	/* Removal records are written twice; this is the file offset of the latest second copy. */
+	uint32_t again;
+	/* The bytes that the running checkpoint is writing, which owns them. */
+	const uint8_t *flight;
+	struct buf kept; /* the bytes that a failed checkpoint did not write, kept for the next */
+	struct buf tail;	   /* the newest bytes, which wait for the next checkpoint */
+	/* Records beyond offset `synced` that are written straight to the file, and so are not in
+	 * the block's buffers. */
+	struct extent *extents;
 	uint32_t extent_count, extent_room;
 
 	/* Which messages live, and where. */
@@ -86,7 +95,7 @@ struct block {
 	struct seqset fresh; /* removals, as seq - first, that are not written to the file yet */
 	uint32_t *steps;     /* offset of the first message in each BLOCK_STEP sequences; 0: none */
 	uint32_t steps_room;
-	uint32_t sought; /* reads served without loading `steps` */
+	uint32_t sought; /* reads served without loading the table of message offsets */
 	bool used;	 /* accessed since the last store_trim_block_tables(), which then spares it */
 
 	/* Tables for finding messages by subject. */
@@ -95,8 +104,8 @@ struct block {
 	struct contents *contents; /* NULL: not read yet */
 	enum block_hashes hashed;
 	uint32_t hashes_room;
-	uint64_t *hashes;      /* subject_tag() of each message */
-	struct chains *chains; /* lookup table over `hashes`; NULL: not built */
+	uint64_t *hashes;      /* the hash of each message's subject, by subject_tag() */
+	struct chains *chains; /* finds the messages with a given subject hash; NULL: not built */
 	TAILQ_ENTRY(block) search_link;
 
 	int64_t scrubbed; /* wall time of the last scan for damage; 0: none since opening */
@@ -107,7 +116,9 @@ struct block {
 	bool never; /* some messages never expire, not even by max_age */
 
 	bool ghost;	       /* removed from the stream, and kept only for a running snapshot */
-	uint32_t pins, copies; /* snapshots that need the block; how many of them copied `dead` */
+	/* How many running snapshots need the block, and how many of them have their own copy of
+	 * its bitmap of removed messages. */
+	uint32_t pins, copies;
 	struct block *next_ghost;
 };
 
@@ -123,24 +134,31 @@ struct gone_block { /* a removed block, whose file the next checkpoint deletes *
 	bool emptied;
 	bool there; /* while the store opens: the file was found */
 	bool held;  /* a running snapshot still needs the file */
-	bool said;  /* with `held`: the state file already records the removal */
+	/* The stream's state file already records the removal, though the block's file is kept for
+	 * a snapshot. */
+	bool said;
 };
 
 /* Measures what a stream appends in one commit.  A busy stream writes its messages straight to
  * their block, in "bundles" of adjacent records (large.h). */
 struct inflow {
-	/* The commit's submit number, the bytes appended in it, and the journal records that
-	 * bundles of them would need. */
+	/* The number of the commit being measured; the bytes that the stream has appended in it;
+	 * and how many journal records would point to them, were they written straight to the block
+	 * file. */
 	uint64_t ticket, bytes, heads;
-	/* Credit from earlier commits: their bytes beyond the threshold for INFLOW_BUSY. */
+	/* Bytes by which earlier commits exceeded the threshold for a busy stream.  They keep the
+	 * stream busy through a few small commits. */
 	uint64_t surplus;
-	bool admitted;	  /* the stream is counted in block_cache.awaited_streams */
+	/* The stream is one of the few that may write straight to a block file in this commit
+	 * although a publisher waits for the extra sync. */
+	bool admitted;
 	bool awaited;	  /* the publisher of the last message waits for the commit */
 	/*
 	 * The next message can share the previous one's journal record, if a Raft log has it too.
 	 */
 	bool in_series;
-	/* Only with INFLOW_BUSY are messages written in bundles. */
+	/* The stream's traffic in this commit.  QUIET: few bytes so far.  BUSY: enough to write
+	 * messages straight to the block file.  SMALL: the messages are too small for that. */
 	enum { INFLOW_QUIET, INFLOW_BUSY, INFLOW_SMALL } pace;
 };
 
@@ -176,12 +194,13 @@ struct block_list { /* the blocks of one stream */
 	struct pins *pins;	     /* the blocks that running snapshots need */
 	struct block *ghosts;
 	struct inflow inflow;
-	/* See stream_lost_removals and stream_pass_losses in store.h. */
+	/* lost_removals: disk damage may have brought removed messages back.  passes_losses: reads
+	 * skip lost messages that await no repair, instead of failing. */
 	bool lost_removals, passes_losses;
 	char read_error[120]; /* the error of an unreadable block; empty: all are readable */
 };
 
-/* Large buffers that nobody uses at the moment (tail.c). */
+/* The most large buffers that a store keeps for reuse (tail.c). */
 #define STORE_SPARES 64u
 struct spares {
 	struct buf list[STORE_SPARES];
@@ -202,7 +221,8 @@ struct block_cache { /* block state that all streams of one struct store share *
 	struct spares spares;
 	size_t hashes_bytes; /* memory for the subject hashes of blocks not in `searched` */
 	TAILQ_HEAD(, block) searched; /* blocks with cached hashes, last searched first */
-	unsigned table_loads;	      /* blocks whose detail was loaded since store_trim_block_tables() last looked */
+	/* Blocks whose tables were loaded since the last check of the tables' memory budget. */
+	unsigned table_loads;
 	uint64_t deadlines;	      /* entries in the `deadlines` heaps of all blocks */
 	struct block_reads *reads; /* Only read.c knows the open files and the bytes read last. */
 	struct contents_page pages[4];
@@ -210,18 +230,25 @@ struct block_cache { /* block state that all streams of one struct store share *
 
 	struct larges *larges; /* the sync thread's state for writing large records */
 	struct large *large_first, *large_last; /* queue of large records being written */
-	/* Bytes in the queue of large records; the part that is bundles of several messages. */
+	/* Bytes queued for writing straight to block files; and how many of them are runs of
+	 * ordinary messages, as opposed to single large ones. */
 	uint64_t large_bytes, bundled_bytes;
-	/* In the directory's first struct store only: large_bytes summed over all of them. */
+	/* Bytes that all threads have queued for writing straight to block files.  Kept only in the
+	 * first thread's store. */
 	_Atomic uint64_t all_large_bytes;
 	uint64_t large_bytes_since_cut; /* bytes of all large records since the last checkpoint began */
-	/* Submit number of the last commit for which a publisher to a busy stream waits. */
+	/* Number of the last commit in which a busy stream had a waiting publisher.  The count in
+	 * awaited_streams starts anew with each such commit. */
 	uint64_t awaited_ticket;
-	/* Streams that write bundles (large.h) in commit awaited_ticket. */
+	/* How many streams with a waiting publisher write runs of messages straight to their block
+	 * files in one commit.  It is limited, since each adds a sync. */
 	unsigned awaited_streams;
-	uint64_t bundles_from; /* no commit with a lower submit number may use bundles (large.h) */
-	/* A series is one journal record for several messages.  Earlier releases cannot read it, so
-	 * the store's format is raised first (recovery/format.c). */
+	/* Number of the first commit in which busy streams may again write straight to their block
+	 * files.  That pauses while a quiet stream's publisher would have to wait for the extra
+	 * syncs. */
+	uint64_t bundles_from;
+	/* Whether one journal record may stand for several messages yet.  Earlier releases cannot
+	 * read such a record, so the store's format version is raised first (recovery/format.c). */
 	enum { SERIES_UNWANTED, SERIES_WANTED, SERIES_REQUESTED, SERIES_ALLOWED } series;
 
 	/* Called for a damaged message, so that the stream's subjects are counted again. */
@@ -247,7 +274,8 @@ block_is_placed(const struct block *b)
 }
 
 /* block.c: blocks in memory */
-/* block_new - seals the stream's last block, and appends an empty one.  NULL: no memory. */
+/* block_new - closes the stream's last block to appends, and adds an empty one.  NULL: no
+ * memory. */
 struct block *block_new(struct stream *, uint64_t first_seq);
 /* block_alone - a new block that is not in the stream's list.  NULL: no memory. */
 struct block *block_alone(struct stream *, uint64_t first_seq);
@@ -260,8 +288,9 @@ bool block_has_file(const struct block *); /* also true if the running checkpoin
 /* block_reserve - allocates so that messages up to sequence first + number can be added or removed
  * without failing.  -1: no memory. */
 int block_reserve(struct block *, uint32_t number);
-/* block_fit_steps, block_fit_dead - allocate `steps` or `dead` in the exact size, for a block that
- * is being loaded.  Growing them instead could take twice the memory.  -1: no memory. */
+/* block_fit_steps, block_fit_dead - allocate the table of message offsets, or the bitmap of removed
+ * messages, in its exact size for a block that is being loaded.  Growing them instead could take
+ * twice the memory.  -1: no memory. */
 int block_fit_steps(struct block *);
 int block_fit_dead(struct block *);
 /* block_mark_compact - records that the block was rewritten without its removed messages. */
@@ -376,7 +405,7 @@ void store_spare_put(struct store *, struct buf *);
 void store_spare_put_record(struct store *, struct buf *);
 void store_spares_trim(struct store *, struct mono now);
 void store_spares_free(struct store *);
-/* block_room_write - makes room for n more bytes in the block's `tail`.  -1: no memory. */
+/* block_room_write - makes room for n more bytes in the block's write buffer.  -1: no memory. */
 int block_room_write(struct block *, size_t n);
 /*
  * block_write_message - encodes the record at p, and copies its n bytes into the room that
@@ -385,7 +414,8 @@ int block_room_write(struct block *, size_t n);
  */
 uint64_t block_write_message(struct block *, struct record *, uint8_t *p, size_t n);
 int block_write_record(struct block *, struct record *);
-/* block_write_dead - appends records for the removals in `fresh`.  -1: no memory. */
+/* block_write_dead - appends records for the removals that the block's file lacks.  -1: no
+ * memory. */
 int block_write_dead(struct block *);
 /* block_write_held - appends a record which says that the block's messages so far are durable.  -1:
  * no memory. */
@@ -534,8 +564,8 @@ void block_lost(struct block *, uint64_t seq);
 /* losses_add - records these sequences as lost; no block may hold a live message among them. */
 void losses_add(struct stream *, uint64_t first, uint64_t last);
 void losses_forget(struct stream *, uint64_t first, uint64_t last);
-/* losses_remove - as losses_forget, and calls the stream's removal callback for losses that it has
- * not been told of. */
+/* losses_remove - takes removed sequences off the list of messages lost to damage, and calls the
+ * stream's removal callback for those that it has not been told of. */
 void losses_remove(struct stream *, uint64_t first, uint64_t last);
 /*
  * losses_add_removals - notes that records of removals were lost, so removed messages may be back.

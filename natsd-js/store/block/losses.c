@@ -21,9 +21,8 @@
 
 /* ---- changes ---- */
 
-/*
- * If the list of losses cannot be updated, a loss would pass for a removal, so the process exits.
- */
+/* Exits if an update of the list of lost messages has failed, since a loss would then pass for an
+ * intended removal. */
 static void
 insist(int result)
 {

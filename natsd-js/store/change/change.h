@@ -8,7 +8,8 @@
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/block/list.h"
 
-/* Periods for which a refused expiry is remembered; each lasts EXPIRE_AGAIN_NS / 2. */
+/* A message whose expiry the store's caller has refused is remembered for this many periods of
+ * EXPIRE_AGAIN_NS / 2. */
 #define EXPIRE_PERIODS 3u
 
 struct stream_removal {
@@ -30,13 +31,13 @@ struct stream_removal {
 	struct wheel_timer timer;
 	/* Sequences whose expiry the store's user has refused, by period, the current one first. */
 	struct seqset refused[EXPIRE_PERIODS];
-	int64_t refused_at;		      /* when the period of refused[0] began */
+	int64_t refused_at; /* when the current period of remembering refused expiries began */
 };
 
 struct store_expiry {
 	struct wheel *wheel;	 /* the expiry timers of the streams */
 	int64_t offset;		 /* wall minus monotonic time, when the timers were set */
-	int64_t raw_offset; /* `offset`, including a clock jump that is not trusted yet */
+	int64_t raw_offset; /* wall minus monotonic time, including a clock jump not trusted yet */
 };
 
 /* Defined in append.c. */
@@ -58,7 +59,8 @@ enum result stream_remove_range(struct stream *, uint64_t first, uint64_t last, 
 /* removal_part - how many messages a bulk removal takes before it checks for the end of the slice.
  * Unlimited outside a turn. */
 uint64_t removal_part(const struct stream *);
-/* removal_part_at - as removal_part, but fewer if the messages at `seq` are large. */
+/* removal_part_at - how many messages from `seq` on a bulk removal takes before it checks for the
+ * end of the slice; fewer if they are large. */
 uint64_t removal_part_at(struct stream *, uint64_t seq);
 /*
  * removal_part_end - where the next part of a removal of first..last ends; `first` is the oldest

@@ -60,8 +60,9 @@ residue_erase(struct stream *s, uint64_t seq)
 		stream_renew_state(s);
 }
 
-/* An erasure is not reported as done while a wipe of the journal is pending.  So later erasures of
- * messages up to r->wiped need no wipe of their own. */
+/* Called when a checkpoint captures the stream.  Returns whether the journal must be wiped
+ * (overwritten) to destroy erased messages.  Those up to r->wiped are covered by an earlier wipe,
+ * since no erasure is reported as done while a wipe is pending. */
 bool
 residue_cut(struct stream *s, bool whole, bool erases)
 {

@@ -1,5 +1,6 @@
 /*
- * small - keys and values beside the messages of a stream.
+ * small - the key-value state that is stored with a stream, such as its configuration and its
+ * consumers.  One key with its value is a `struct small`.
  */
 #ifndef NATSD_JS_STORE_CHANGE_SMALL_H
 #define NATSD_JS_STORE_CHANGE_SMALL_H
@@ -12,9 +13,11 @@
 struct small {
 	struct tree_node node; /* must be first */
 	struct str key, value; /* both point into `text` */
-	struct small *next;    /* links outdated entries that only a small_hold keeps allocated */
+	struct small *next;    /* links outdated entries that a checkpoint may still be reading */
 	uint32_t place;	       /* index in smalls.list */
-	uint32_t born; /* smalls.holds at its creation; a hold protects only older entries */
+	/* How many times a checkpoint had frozen the entries (smalls.holds) when this one was
+	 * created.  Tells whether the running checkpoint may be reading it. */
+	uint32_t born;
 	char text[];
 };
 
@@ -35,7 +38,7 @@ struct smalls {
 	/* Encoded sizes: of all live entries; of the changed and the deleted ones. */
 	size_t live_bytes, changed_bytes;
 	struct small_hold *hold;	  /* set while a checkpoint reads the entries */
-	uint32_t holds;			  /* number of holds so far */
+	uint32_t holds; /* how many times a checkpoint has frozen the entries to read them */
 	struct residue residue;
 };
 

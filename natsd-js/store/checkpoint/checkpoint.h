@@ -7,7 +7,8 @@
 #include "natsd-js/store/checkpoint/job.h"
 #include "natsd-js/store/core/errands.h"
 
-#define WIPE_MS 20 /* interval between checkpoints while an erasure waits for a journal wipe */
+/* Interval between checkpoints while erased messages wait to be overwritten in the journal. */
+#define WIPE_MS 20
 
 /* What a checkpoint does with the journal records of streams whose files cannot be written. */
 enum stuck_records {
@@ -30,42 +31,46 @@ struct checkpoint {
 
 	/* The running checkpoint; its phase is in struct store. */
 	struct mono begun_at;
-	uint64_t ticket, commit; /* the last submit and journal commit that it includes */
+	/* The last commit that the running checkpoint includes: as this store's journal writer
+	 * numbers it (ticket), and as the journal does (commit). */
+	uint64_t ticket, commit;
 	struct mono sent_at;	 /* when its work was handed to the checkpoint thread */
 	enum stuck_records stuck_records;
-	/*
-	 * Some streams cannot be written, and nothing was committed since the previous checkpoint.
-	 */
+	/* The next checkpoint is delayed, because it would achieve little: some streams cannot be
+	 * written, and nothing was committed since the previous one. */
 	bool futile;
-	bool erasing;	   /* it erases messages that the journal may hold, so a wipe follows */
-	struct err err;	   /* its first error */
+	/* The running checkpoint erases messages that the journal may hold too, so the journal is
+	 * overwritten afterwards. */
+	bool erasing;
+	struct err err;	   /* the running checkpoint's first error */
 
 	bool catalogue_failing; /* the last report to the log said that writing it fails */
 	uint64_t cuts;		   /* number of the last checkpoint that succeeded */
-	/* The number of the last requested wipe of the journal; and the checkpoints that count as
-	 * complete until that wipe is done. */
+	/* A wipe overwrites the journal to destroy erased messages.  `wipe` numbers the last one
+	 * requested; until it is done, only `cuts_wiped` checkpoints are reported as complete. */
 	uint64_t wipe, cuts_wiped;
 
 	/* These decide when the next checkpoint begins. */
 	uint32_t created;	 /* streams created since the last checkpoint */
 	struct mono retry_at;	 /* earliest time for a retry after a failure */
-	/* The journal's submit number, watched to detect a pause in writing. */
+	/* The open commit's number at the last check; while it stays the same, nothing is
+	 * written. */
 	uint64_t quiet_ticket;
 	struct mono quiet_since; /* since when nothing has been written */
 	enum result prepared;	 /* result of the last slice of work that prepares a checkpoint */
 	struct mono probe_at;
-	/* store.cuts_begun when the checkpoint thread last worked on spill files of message ids. */
+	/* How many checkpoints had begun when their thread last moved message ids to files.  Makes
+	 * that work take turns with checkpoints. */
 	uint64_t spilled_after;
 };
 
 /* Found while the store opens: signs that a checkpoint appended a batch of records to a stream's
  * state file after the last intact batch. */
 struct dropped_batch {
-	/*
-	 * The last commit in that batch; 0: there is no such batch, or the journal has replaced it.
-	 */
+	/* The last commit in the damaged write to the state file; 0: there was no such write, or
+	 * the journal has replaced it. */
 	uint64_t commit;
-	uint64_t last_seq; /* the stream's last sequence by that batch; 0: unreadable */
+	uint64_t last_seq; /* the stream's last sequence according to that write; 0: unreadable */
 };
 
 struct stream_files {

@@ -53,8 +53,9 @@ cut_mend(struct stream *s, struct err *err)
 	return (result);
 }
 
-/* Runs before the checkpoint, which could not wait for a slow read and would count it as a failure
- * of the stream.  Other errors are ignored here, since cut_stream tries again. */
+/* Copies each block whose write has failed to a new block.  This precedes the checkpoint, which
+ * would count a slow read as a failure of the stream.  WAIT_READ: a read is slow.  Other errors are
+ * ignored, since the checkpoint tries again. */
 enum result
 store_mend_stage(struct store *store)
 {

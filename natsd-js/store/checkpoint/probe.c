@@ -22,9 +22,8 @@ struct probe {
 	uint64_t bytes; /* disk space that the stream's next checkpoint needs */
 };
 
-/*
- * After one failed checkpoint the stream is retried with new files.  After two it refuses messages.
- */
+/* Handles a checkpoint's failure to write the stream.  After the first, it is retried with new
+ * files.  After the second in a row it refuses messages. */
 void
 stream_failed(struct stream *s, const struct err *err, struct mono now)
 {

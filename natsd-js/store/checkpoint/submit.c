@@ -66,8 +66,8 @@ large_void_job(struct stream *s, const struct err *err)
 	stream_touch(s);
 }
 
-/* After a failed sync the kernel may never write these blocks, so the next checkpoint copies their
- * messages from the page cache to new files. */
+/* Checks whether a sync of messages written straight to block files has failed.  The kernel may
+ * then never write them, so the next checkpoint copies them from the page cache to new files. */
 void
 larges_check_syncs(struct store *store)
 {
@@ -100,7 +100,8 @@ large_failed(struct store *store, const struct large *l)
 	stream_before_change(s);
 	if (l->is_bundle && l->block != NULL && !l->block->broken)
 		store_report(store, false, "stream %016" PRIx64 ": a block is replaced: %s", s->uid, l->err.text);
-	/* The journal keeps room for a bundle of small messages, so its failure stops no stream. */
+	/* Only a failed large message makes the stream refuse messages.  For a run of small ones,
+	 * the journal has kept room. */
 	if (!l->is_bundle)
 		stream_fence(s, &l->err);
 	large_void_job(s, &l->err);

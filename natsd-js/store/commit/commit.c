@@ -45,8 +45,8 @@ record_begin(struct stream *s, size_t n, enum result *result, struct err *err)
 
 	stream_before_change(s);
 	*result = WAIT_ROOM;
-	/* This holds even while checkpoints fail: the journal must not overflow, since a checkpoint
-	 * can begin only after all earlier records are committed. */
+	/* Wait even while checkpoints fail: the journal must not overflow, since a checkpoint can
+	 * begin only after all earlier records are committed. */
 	if (stream_must_wait(s)) {
 		err_set(err, "the journal waits for a checkpoint");
 		return (NULL);

@@ -23,14 +23,18 @@ struct submit { /* a submitted commit that may still be in flight */
 
 struct store_commit {
 	struct submit submits[JOURNAL_STAGES]; /* indexed by journal_ticket() % JOURNAL_STAGES */
-	/* Outbox positions of the last submit, and for the next. */
+	/* The outbox positions stored with the last submitted commit, and to store with the
+	 * next. */
 	struct store_mark mark, mark_next;
-	struct store_mark mark_carried; /* outbox position in the open commit's copy (carry.h) */
-	size_t carried_bytes; /* bytes of this store's open commit that the copy already has */
-	/* Bytes that the open commit writes to blocks in bundles (block/large.h). */
+	/* The outbox position saved with the open commit's copy in shared memory (carry.h). */
+	struct store_mark mark_carried;
+	size_t carried_bytes; /* bytes of the open commit already copied to shared memory */
+	/* Bytes of busy streams' messages that the open commit writes straight to block files. */
 	size_t bundle_bytes;
-	bool bundle_is_full; /* one stream has enough bundled bytes to be worth a sync */
-	bool mark_dirty; /* `mark` is only in the journal; a checkpoint has to save it */
+	/* One stream has enough bytes for its block file to be worth a sync, so the commit should
+	 * be submitted. */
+	bool bundle_is_full;
+	bool mark_dirty; /* the outbox position is only in the journal; a checkpoint must save it */
 	bool room_promised;		       /* store_has_room said yes since the last submit */
 	bool sums_over; /* too many subject index entries are unwritten; changes have to wait */
 	/* Approximate memory of the removals and key-value changes since the last checkpoint. */
@@ -43,8 +47,8 @@ struct store_commit {
 
 	uint32_t stuck_count; /* streams whose files cannot be written (keep.h) */
 	uint64_t stuck_bytes; /* bytes in the write cache of streams that cannot be written */
-	/* The journal records of unwritable streams are copied to kept/ up to this submit; or
-	 * KEEP_NONE. */
+	/* The number of the last commit whose journal records of unwritable streams were copied to
+	 * the folder kept/; or KEEP_NONE. */
 	uint64_t keep_ticket;
 	struct keep_totals totals; /* for the whole directory; used only in its first store */
 };
@@ -54,7 +58,8 @@ struct store_commit {
  * message, which a full disk refuses sooner than removals and state.  NULL: *result says why. */
 uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
 void store_end(struct stream *, enum store_journal, size_t n);
-void store_count_expiry(struct store *, size_t n); /* The record just ended removes messages by their TTL. */
+/* Store_count_expiry - counts the journal record just written, of n bytes, as an expiry by TTL. */
+void store_count_expiry(struct store *, size_t n);
 /* store_begin_delete - store_begin for the stream's deletion, which is allowed even if the stream
  * is offline or unwritable. */
 enum result store_begin_delete(struct stream *, struct err *);

@@ -18,7 +18,8 @@
 #define SLICE_REMOVALS_ROOM 64u /* removals of a slice that need no check for room in the commit */
 #define SLICE_REMOVALS_LEAST 8u /* removals that a slice makes even if its steps are used up */
 
-/* Payloads written straight to their blocks count too, since a restart reads them into memory. */
+/* The bytes that wait for a checkpoint.  Payloads written straight to their blocks count too, since
+ * a restart reads them into memory. */
 uint64_t
 commit_waiting_bytes(const struct store *store)
 {
@@ -126,7 +127,8 @@ segments_needed(const struct store *store, size_t bytes)
 	return (2 * flying / segment);
 }
 
-/* A record too large for the journal needs its stream's folder, which a checkpoint makes. */
+/* Whether all writable streams have their folders; if not, asks for a checkpoint, which makes them.
+ * A message too large for the journal is written straight into its stream's folder. */
 static bool
 folders_are_made(struct store *store)
 {

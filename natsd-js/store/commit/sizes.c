@@ -45,8 +45,9 @@ store_options_fit(struct store_options *o, uint64_t bytes)
 	o->reserve = clamp(bytes / 48, 1u << 20, o->reserve);
 }
 
-/* The journal takes at most half of `overhead`; the rest is for the write cache, and for removed
- * messages in blocks. */
+/* Sizes the store of memory streams to need about `overhead` bytes beyond its messages.  The
+ * journal takes at most half; the rest is for the write cache, and for removed messages in
+ * blocks. */
 void
 store_options_fit_memory(struct store_options *o, uint64_t overhead)
 {

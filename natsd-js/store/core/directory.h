@@ -1,5 +1,6 @@
 /*
- * directory - makes struct store_shared, and gives its owners their options and handles.  The calls come in this order.
+ * directory - opens a store's directory, and sets up one struct store for each thread and the state
+ * that they share.  Call the functions in the order given here.
  */
 #ifndef NATSD_JS_STORE_CORE_DIRECTORY_H
 #define NATSD_JS_STORE_CORE_DIRECTORY_H

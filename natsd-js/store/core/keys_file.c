@@ -127,7 +127,8 @@ keys_allow_packing(struct store *store, struct err *err)
 	return (result);
 }
 
-/* The file lies within one sector, so it is overwritten in one piece, and that takes no space. */
+/* Changes the format version in the file `keys`, and syncs it.  The file lies within one sector, so
+ * it is overwritten in one piece, and that takes no space. */
 static int
 format_overwrite(struct store *store, int handle, enum store_format format)
 {
@@ -422,7 +423,8 @@ store_coding_open(struct store *store, struct err *err)
 	c->packs = c->count > 0;
 	c->changed = sealed ? c->last != store->shared->keys.cipher || c->count == 0 || c->ids[0] != id :
 	    c->last != CIPHER_NONE;
-	/* A crash at the end of a rotation can leave the old keys behind when `keys` names them no more. */
+	/* A change of encryption key also counts as unfinished if a crash at its end has left the
+	 * saved old keys behind. */
 	c->rotating = !store->options.read_only &&
 	    (c->rotating || kept || has_old_keys(store) || (c->changed && !is_new(store)));
 	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {

@@ -135,7 +135,8 @@ store_folder_open(const struct store *store, uint64_t uid, struct err *err)
 	return (folder >= 0 ? folder : err_sys(err, "open folder %s", name));
 }
 
-/* If a file to be created exists, an unfinished checkpoint has left it, and it is emptied. */
+/* Opens a file for writing; returns a handle, or -1.  If a file to be created exists, an unfinished
+ * checkpoint has left it, and it is emptied. */
 int
 store_file_open(struct disk *disk, int folder, const char *name, enum disk_open how, struct err *err)
 {
@@ -258,7 +259,9 @@ store_has_tombstone(const struct store *store, uint64_t tombstone)
 	return (false);
 }
 
-/* Tombstones are odd.  A removed one is made even and not 0, since a 0 would end searches early. */
+/* Forgets the marker of a deleted or moved stream, and returns the number of the checkpoint that
+ * makes this durable.  Markers are odd; the slot is made even and not 0, since a 0 ends
+ * searches. */
 uint64_t
 store_remove_tombstone(struct store *store, uint64_t tombstone)
 {

@@ -40,9 +40,8 @@ enum store_journal { /* types of the journal's records */
 struct dead_stream { /* a deleted stream whose folder is still there */
 	uint64_t uid;
 	struct dead_stream *next;
-	/*
-	 * Its journal records were copied to kept/, and stay there until its deletion is durable.
-	 */
+	/* The stream was unwritable, so its journal records were copied to the folder kept/.  They
+	 * stay there until its deletion is durable. */
 	bool kept;
 };
 
@@ -75,8 +74,10 @@ struct store_coding { /* the contents of the file `keys`: encryption, compressio
 struct store_shared {
 	struct store *owners[STORE_OWNERS_MAX];
 	unsigned count;
-	struct disk *disk, *below; /* shared by all owners; see struct store */
-	uint8_t refusal[32]; /* buffer for keys_placeholder, borrowed by the reserve file's layer */
+	struct disk *disk, *below; /* the disk with, and without, compression and encryption */
+	/* Placeholder contents for the file `keys`, which keep the store from being opened without
+	 * its reserve file; see keys_placeholder. */
+	uint8_t refusal[32];
 	struct coding_keys keys;
 	pthread_mutex_t lock; /* guards `coding`, and the files that checkpoint threads share */
 	struct store_coding coding;
@@ -85,7 +86,8 @@ struct store_shared {
 enum checkpoint_phase {
 	CHECKPOINT_IDLE,
 	CHECKPOINT_COMMITTING, /* the changes are captured; their last commit is in flight */
-	CHECKPOINT_SYNCING,    /* that commit is written, but with sync_interval not yet synced */
+	/* The checkpoint's last commit is written, but with sync_interval not yet synced. */
+	CHECKPOINT_SYNCING,
 	CHECKPOINT_WRITING,    /* the checkpoint thread writes the streams' files */
 	CHECKPOINT_ASIDE,      /* the checkpoint thread does other work, between checkpoints */
 };
@@ -108,8 +110,8 @@ struct store {
 	char *index_path;     /* path of the subject index; NULL in the first store */
 	struct doorbell bell; /* rung by the store's threads, if options.done gives no bell */
 	struct disk *disk;    /* compresses and encrypts files, on top of `below` */
-	/* The caller's disk plus the reserve file, without encryption: for the lock file, and for
-	 * the journal, which encrypts by itself. */
+	/* The disk without compression and encryption.  Used for the lock file, and for the
+	 * journal, which encrypts by itself. */
 	struct disk *below;
 	int top, streams_dir, journal_dir, lock;
 	uint64_t id;
@@ -181,7 +183,8 @@ void store_touch_catalogue(struct store *);
 void store_catalogue_cut(struct store *);
 void store_replays(struct store *, bool);
 
-/* store_discards - returns the list for discard(), whose entries only base/ can see. */
+/* store_discards - returns the store's list of large structures that are freed bit by bit in later
+ * turns.  Pass it to discard() to add one. */
 static inline struct discarded **
 store_discards(struct store *store)
 {

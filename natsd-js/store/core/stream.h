@@ -23,7 +23,7 @@ enum stream_writes {
 enum stream_folder {
 	FOLDER_NONE,	      /* no folder yet; the stream's first checkpoint creates it */
 	FOLDER_MADE,	      /* the folder exists and is synced */
-	FOLDER_UNCHECKED,     /* at opening: by the catalogue, the folder may not exist yet */
+	FOLDER_UNCHECKED, /* at opening: the stream is listed as new, so its folder may not exist */
 	FOLDER_AWAITS_REPLAY, /* at opening: no folder, so the journal must hold the creation */
 };
 
@@ -31,7 +31,7 @@ struct stream {
 	struct store *store;
 	struct stream *next_all, *prev_all;
 	struct stream *next_dirty, **prev_dirty;
-	uint64_t dirty_since; /* store->cuts_begun when the stream became dirty */
+	uint64_t dirty_since; /* how many checkpoints had begun at its first unwritten change */
 	uint64_t uid;
 	int64_t created;
 	struct str account, name; /* one allocation, at account.p */
@@ -43,7 +43,7 @@ struct stream {
 	bool packed;	 /* its blocks are compressed, even if those of other streams are not */
 	bool measured;	 /* its files' real size is measured; see stream_measure_files */
 	char fence[160]; /* why the stream refuses messages; empty: it accepts them */
-	int fence_sys;	 /* the errno that goes with `fence` */
+	int fence_sys;	 /* the errno of the fault for which the stream refuses messages */
 
 	uint64_t last_seq;
 	int64_t last_time;

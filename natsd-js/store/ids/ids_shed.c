@@ -144,8 +144,9 @@ find_most(struct store_shared *shared, struct shedding *most)
 	return (total);
 }
 
-/* Another program may take each byte that this frees.  So unless it saves messages from eviction,
- * it drops ids only while they take at least twice the missing space. */
+/* Frees disk space by dropping duplicate-detection ids of removed messages.  Returns the stream
+ * that lost some, or NULL.  Another program may take each byte freed, so unless this saves messages
+ * from eviction, it acts only while such ids take at least twice the missing space. */
 struct stream *
 store_shed_ids(struct store *any, bool spares_messages)
 {

@@ -23,7 +23,7 @@
 #define FILE_STEPS 60u /* work steps charged for opening a file */
 #define RETRY_MS 1000
 #define SUFFIX ".spill"
-#define SPILLS_MAX 64u /* most struct spill handed to the checkpoint thread at once */
+#define SPILLS_MAX 64u /* the most jobs on id files handed to the checkpoint thread at once */
 
 struct spill { /* for one stream: spill files to remove, or a part of its id table to write */
 	uint64_t uid;
@@ -148,8 +148,8 @@ spills_run(struct errand *errand)
 
 /* ---- applying the results, on the store's thread ---- */
 
-/* If the file was written, the table part gives up its slots and keeps the file's checksums.
- * Otherwise it keeps the slots.  The part may have been dropped meanwhile. */
+/* Ends the move of a part of the message id table to a file.  If the file was written, the part
+ * keeps only its checksums in memory.  The part may have been dropped meanwhile. */
 static void
 spill_landed(struct stream *s, struct spill *x, bool written)
 {
@@ -173,8 +173,8 @@ spill_landed(struct stream *s, struct spill *x, bool written)
 	stream_ids_count(s);
 }
 
-/* After a failed write the ids stay in memory.  They cannot grow far, since a stream on a full disk
- * soon refuses messages. */
+/* Applies the results of moving message ids to files.  After a failed write the ids stay in memory.
+ * They cannot grow far, since a stream on a full disk soon refuses messages. */
 static void
 spills_landed(struct store *store, struct spills *all)
 {
@@ -187,7 +187,7 @@ spills_landed(struct store *store, struct spills *all)
 			spill_landed(s, &all->list[i], i < all->done);
 	}
 	if (all->list[all->count - 1].file == 0)
-		return; /* the errand has only removed files */
+		return; /* files were only removed, none written */
 	if (failed && !store->ids->spill_failing)
 		store_report(store, false, "message ids stay in memory: %s", all->err.text);
 	if (failed)
@@ -298,7 +298,7 @@ store_ids_errand(struct store *store)
 		return (NULL);
 	*all = (struct spills){ .errand = { .run = spills_run, .end = spills_end }, .disk = store->disk,
 		.streams_dir = store->streams_dir };
-	err_set(&all->err, "out of memory"); /* the error to report if the errand never runs */
+	err_set(&all->err, "out of memory"); /* reported if the job never runs */
 	if (store->ids->dropped)
 		add_removals(store, all);
 	add_parts(store, all);

@@ -73,7 +73,8 @@ int stream_ids_erase_reserve(struct stream *);
 bool ids_record_is_being_erased(const struct ids *, const struct record_bytes *, size_t at, struct record *);
 void stream_ids_erase(struct stream *, uint64_t seq);
 void stream_ids_cut_done(struct stream *); /* call it once a checkpoint has captured the stream */
-void stream_ids_renew(struct stream *);	   /* The next checkpoint moves the log to a new file. */
+/* Stream_ids_renew - has the next checkpoint move the log of message ids to a new file. */
+void stream_ids_renew(struct stream *);
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);

@@ -34,8 +34,9 @@ is_little(const struct block *b)
 	    b->pins == 0 && live_bytes(b) < b->stream->store->options.block_bytes / MERGED_PART);
 }
 
-/* The largest block may hold at most half of the merged bytes, so that a message is copied only a
- * few times, and not at every merge. */
+/* Returns how many small blocks from index `at` on can be merged.  The largest block may hold at
+ * most half of the merged bytes, so that a message is copied only a few times, and not at every
+ * merge. */
 uint32_t
 compaction_run(const struct stream *s, uint32_t at, uint64_t *bytes)
 {
@@ -149,7 +150,8 @@ sparsest(const struct stream *s, uint32_t last_block)
 
 enum step { STEP_MADE, STEP_NONE_LEFT, STEP_DEFERRED };
 
-/* The copy needs room in the write cache, and on the disk while the original is still there. */
+/* Whether compaction may copy `bytes` now; if so, charges them to the pass's budget.  The copy
+ * needs room in the write cache, and on the disk while the original is still there. */
 static bool
 afford(struct store *store, uint64_t bytes)
 {
@@ -208,7 +210,8 @@ step(struct stream *s)
 	return (result == STEP_NONE_LEFT && s->compaction->merging ? merge_neighbours(s) : result);
 }
 
-/* A block whose read times out waits for the next pass. */
+/* Does one step of the stream's compaction.  A block whose read times out waits for the next
+ * pass. */
 static enum step
 step_in_time(struct stream *s)
 {
@@ -258,8 +261,11 @@ compaction_stage(struct store *store)
 
 	if (store->options.care_rate == 0)
 		return (RESULT_OK);
-	(void)store_cut_soon(store); /* The pass may empty the write cache, and its checkpoint must still follow. */
-	/* A rewrite frees at least what it moves, so moving as much as was written keeps pace. */
+	/* Ask for the checkpoint now: compaction may empty the write cache, so that none would be
+	 * due. */
+	(void)store_cut_soon(store);
+	/* A new pass may copy about as much as was written.  That keeps pace with the writers,
+	 * since rewriting a block frees at least what it copies. */
 	if (pass->cut != store->cuts_begun + 1)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
 			.budget = MIN(MAX(store->blocks->tail_bytes, cache), space_cache_bytes(store)) };
@@ -289,7 +295,7 @@ request_pass(struct store *store)
 	}
 }
 
-/* On a nearly full disk, streams that do not change are compacted too. */
+/* On a nearly full disk, periodically looks for streams to compact, even unchanged ones. */
 void
 compaction_tend(struct store *store, struct mono now)
 {

@@ -13,11 +13,11 @@
 
 struct compaction_pass {
 	uint64_t cut;	 /* number of the checkpoint that this pass precedes */
-	uint64_t budget; /* bytes that it may still move into the write cache */
+	uint64_t budget; /* bytes of messages that the pass may still copy into the write cache */
 };
 
 struct compaction { /* the compaction state of one stream */
-	uint64_t cut;  /* compaction_pass.cut of the last pass that finished this stream */
+	uint64_t cut;  /* number of the checkpoint before which the stream was last compacted */
 	bool merging;  /* blocks were rewritten: small neighbours are merged next */
 	bool deferred; /* the pass left a block for later: no room, or a slow read */
 	bool unreadable;     /* a block could not be rewritten */
@@ -38,7 +38,7 @@ struct rekey {
 struct heap_use { /* the heap that one store's subjects and key-value state take */
 	uint64_t held;	  /* peak bytes since free pages were last returned to the system */
 	uint64_t recent;  /* peak bytes in the period that ends at review_at */
-	uint64_t dropped; /* subject_cache.dropped_bytes when it was last checked */
+	uint64_t dropped; /* total bytes freed by dropping empty subjects, as of the last check */
 	struct mono look_at, review_at;
 };
 

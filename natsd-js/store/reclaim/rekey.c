@@ -8,7 +8,7 @@
 #include "natsd-js/store/reclaim/reclaim.h"
 
 #define STEP_NS (20 * NS_PER_MS)
-#define SPEED 8u /* re-encryption runs at this multiple of options.care_rate */
+#define SPEED 8u /* re-encryption runs at this multiple of the background I/O rate */
 #define BLOCKS_PER_STEP 16u
 
 static bool

@@ -11,7 +11,7 @@
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/recovery/recovery.h"
 
-/* ---- the bytes of a series ---- */
+/* ---- reading a run of messages that share one journal record ---- */
 
 enum series_state {
 	SERIES_WHOLE,
@@ -48,7 +48,8 @@ series_verify(const struct series *x, const struct record_bytes *p)
 	return (verified == x->bytes ? SERIES_ABSENT : SERIES_DAMAGED);
 }
 
-/* Data that does not verify is read a second time, in case the fault was transient. */
+/* Loads and verifies a run of messages that share one journal record.  Data that does not verify is
+ * read a second time, in case the fault was transient. */
 static enum series_state
 series_read(const struct stream *s, const struct series *x, struct series_bytes *b, struct err *err)
 {

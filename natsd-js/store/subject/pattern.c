@@ -38,8 +38,8 @@ is_plain(struct str token)
 	    memchr(token.p, '>', token.n) == NULL);
 }
 
-/* A subject transform can produce an empty token.  No filter matches such a subject, so pattern_add
- * widens the pattern to ">", lest a filter seem to cover the whole stream. */
+/* Whether the subject has an empty token, as a subject transform can produce.  No filter matches
+ * such a subject, so no filter may then seem to cover the whole stream. */
 static bool
 has_empty_token(struct str subject)
 {

@@ -25,7 +25,9 @@ struct stream_sums {
 	 * The commit that the stream's state file had reached, according to the index at opening.
 	 */
 	uint64_t state_commit;
-	uint32_t cut, landed; /* numbers of the last batch of entries captured, and written */
+	/* Batches of changed counts are numbered: the last that a checkpoint has captured, and the
+	 * last that was written to the index. */
+	uint32_t cut, landed;
 	struct buf staged;    /* entries that are already encoded for the next checkpoint */
 	size_t staged_count;
 	struct sums_erasure erased; /* subjects that the next checkpoint erases from the index */

@@ -40,7 +40,8 @@
 #define POINTS_BYTES_MAX (MAP_BYTES / 8)
 
 enum tag { TAG_POINT, TAG_SUM, TAG_HEAD };
-/* Indexes into the words of the head record.  Words 0 and 1 are kept for earlier releases. */
+/* Positions of the 64-bit words in the record that describes the whole LMDB file.  Words 0 and 1
+ * are kept for earlier releases. */
 enum { HEAD_DIGEST = 2, HEAD_RUN };
 
 struct base_view {
@@ -196,7 +197,9 @@ base_point_from(struct base_view *v, uint64_t *uid, struct sums_point *p)
 	if (error != 0)
 		return (result_for(error));
 	if (uid_of(&key) < *uid || value_read(&key, &value, words, WORDS_MAX) != 0) {
-		v->base->is_worn = true; /* The damage may be in the uid, so it concerns every stream. */
+		/* The damage may be in the stream's id, so the index is unreliable for every
+		 * stream. */
+		v->base->is_worn = true;
 		return (RESULT_ERROR);
 	}
 	*uid = uid_of(&key);
@@ -284,7 +287,8 @@ used_bytes(const struct sums_base *b)
 	return (mdb_env_info(b->env, &info) == 0 ? (info.me_last_pgno + 1) * b->page_bytes : 0);
 }
 
-/* On a full disk, a write to a hole through the mapping would raise SIGBUS. */
+/* Writes zeros to allocate `bytes` more of the file, where LMDB writes through its mapping: on a
+ * full disk, a write to a hole would raise SIGBUS.  Returns 0 or an errno. */
 static int
 allocate_ahead(struct sums_base *b, size_t bytes)
 {
@@ -625,7 +629,8 @@ open_file(struct sums_base *b, const char *name)
 	return (error);
 }
 
-/* Counts this opening in the file LIVES.  Returns how many earlier ones never reached base_good. */
+/* Counts this opening of the index in a file.  Returns how many earlier openings ended, perhaps by
+ * a crash, before the index had proved usable (base_good). */
 static uint64_t
 count_life(struct disk *disk)
 {
