@@ -61,7 +61,8 @@ check_count(struct publish *p, uint64_t count)
 	    api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%" PRId64, most));
 }
 
-/* The whole batch must fit into one commit, with the list of its purges that are left for later. */
+/* Returns -1 with an API error unless the batch fits into one commit, together with the stored list
+ * of the message schedules that it cancels. */
 int
 atomic_check_size(struct publish *p, struct atomic_size size)
 {
@@ -80,8 +81,8 @@ check_bytes(struct publish *p, const struct batch *b)
 	return (atomic_check_size(p, (struct atomic_size){ .journal = b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) }));
 }
 
-/* The messages of open batches are held in memory.  An account may use no more of the budget for
- * them than remains free for other accounts. */
+/* Refuses the publish, with -1, if `bytes` more for open batches would exceed the account's share
+ * of memory.  An account may use no more of the budget than remains free for others. */
 int
 atomic_check_memory(struct publish *p, size_t bytes)
 {
@@ -140,7 +141,8 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 		(void)publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
 		return (abandon(b, "incomplete"));
 	}
-	/* An open batch is saved as stream state, which the store accepts even on a full disk. */
+	/* Check for a full disk here: the store would not refuse the message, since an open batch
+	 * is saved as the stream's key-value state. */
 	if (lane_withholds(p->stream->lane, USE_MESSAGE)) {
 		(void)publish_refuse(p, API_INSUFFICIENT_RESOURCES);
 		return (abandon(b, "incomplete"));
@@ -167,7 +169,8 @@ batch_take_atomic(struct request *rq, struct publish *p)
 	} else if (find_or_open(p, &b, &seq) != 0) {
 		publish_nak(rq, &p->why);
 		if (b != NULL && commits && p->why.error == API_ACCOUNT_RESOURCES_EXCEEDED)
-			batch_close(b); /* or it fills the account's quota until it times out */
+			/* An open batch would use up the account's quota until it times out. */
+			batch_close(b);
 	} else if (admit(p, b, seq) != 0) {
 		publish_nak(rq, &p->why);
 	} else if (commits) {

@@ -186,7 +186,8 @@ has_delivered_all(const struct js_consumer *c, struct diagnosis *d)
 	    COUNT_ARG(open->repeated, "message"), c->config->max_deliver));
 }
 
-/* Until the first delivery, `delivered.seq` is the sequence before the consumer's start. */
+/* Finds out why the consumer has no message to deliver.  Until the first delivery, `delivered.seq`
+ * is the sequence before the consumer's start. */
 static void
 explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 {
@@ -236,7 +237,7 @@ has_most_unacknowledged(const struct js_consumer *c)
 	return (c->config->max_ack_pending > 0 && consumer_unacknowledged(c) >= c->config->max_ack_pending);
 }
 
-/* max_ack_pending does not hold back redeliveries, so it blocks only if none is queued. */
+/* Whether max_ack_pending stops all deliveries.  It does not hold back queued redeliveries. */
 static bool
 is_at_ack_limit(const struct js_consumer *c)
 {

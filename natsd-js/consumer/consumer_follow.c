@@ -13,9 +13,7 @@
 
 #define CURSOR_STEPS 32u /* work steps charged for storing a consumer's position */
 #define LOSS_STEPS 4u
-/*
- * A whole atomic batch may update as many consumers at once as this number of single messages may.
- */
+/* An atomic batch may update this many times as many consumers at once as a single message may. */
 #define BATCH_SHARES 32u
 
 /*

@@ -21,7 +21,8 @@ struct news {
 	struct js_stream *stream;
 	struct buf list; /* struct stream_change *; the newest has the number stream->news_end - 1 */
 	struct name_walk walk;
-	/* Number of oldest changes to drop when this round over the consumers ends. */
+	/* A round applies the queued changes to every consumer.  This many were queued when the
+	 * current round began, and are dropped when it ends. */
 	size_t in_round;
 	struct timer timer;
 	struct dirty dirty;
@@ -47,8 +48,9 @@ news_is_outstanding(const struct js_stream *s)
 
 /* ---- one consumer ---- */
 
-/* Applying a change needs room in the commit only if it removes a delivered message.  While the
- * journal fails no room is demanded, so that reads and purges do not wait. */
+/* Whether the commit has room to apply a queued stream change to the consumer.  Only the removal of
+ * a delivered message needs any.  While the journal fails it is always true, so that reads and
+ * purges do not wait. */
 static bool
 has_room_for(struct js_consumer *c, const struct stream_change *change)
 {
@@ -79,7 +81,8 @@ consumer_catch_up(struct js_consumer *c)
 	return (RESULT_OK);
 }
 
-/* Ignores the end of the slice.  NEWS_MAX and the size of an atomic batch bound the work. */
+/* Applies all queued stream changes to the consumer, even beyond the end of the slice.  NEWS_MAX
+ * and the size of an atomic batch bound the work. */
 void
 consumer_catch_up_at_once(struct js_consumer *c)
 {

@@ -45,9 +45,8 @@ tend_pause(struct js_consumer *c)
 	c->paused = left > 0;
 }
 
-/*
- * A client may still be working on pulled messages, so active_at moves to the latest ack deadline.
- */
+/* Advances the consumer's time of last activity to its latest ack deadline, since a client may
+ * still be working on pulled messages.  RESULT_AGAIN: the slice has ended. */
 static enum result
 count_deadlines(struct js_consumer *c)
 {

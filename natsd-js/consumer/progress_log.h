@@ -17,11 +17,14 @@ struct proposal;
 struct consumer_event {
 	enum {
 		EVENT_PROPOSAL, /* `proposal` is about to be applied */
-		/* The consumer's position or bounds have changed.  If an ordering `key` is given,
-		 * its first held-back message is now at.seq. */
+		/* The consumer's position in the stream, or the range that it reads, has changed.
+		 * `key`, if set, identifies a group of messages that are delivered in order; at.seq
+		 * is now the first of them that is held back. */
 		EVENT_POSITION,
 		EVENT_LOSS,	/* the message of the delivery `at` is gone */
-		EVENT_LETTER,	/* the delivery `at` has become a dead letter, to be sent */
+		/* The message of delivery `at` is given up, and is to be sent on as a dead
+		 * letter. */
+		EVENT_LETTER,
 		EVENT_PULL_BEGINS,
 		EVENT_PULL_ENDS,
 		EVENT_EXPIRED, /* the consumer is inactive; the log deletes it now or soon */
@@ -36,15 +39,20 @@ struct consumer_event {
 };
 
 struct consumer_log_status {
-	struct progress *progress; /* as committed by the log; a leader's own is ahead */
+	/* The consumer's progress as far as the log has committed it.  The leader's working copy
+	 * may be further on. */
+	struct progress *progress;
 	/* Below this sequence, messages that match the present filters may have been skipped
 	 * without an acknowledgement. */
 	uint64_t settled_from;
-	bool replaying;	       /* the log is read again, so the progress is an old one */
-	bool provisional;      /* the log lacks the consumer's first sequence, or a change of its filters */
+	bool replaying;	       /* the log is being replayed, so `progress` is not current yet */
+	/* `progress` is not reliable yet: the log has still to record where the consumer starts, or
+	 * a change of its filters. */
+	bool provisional;
 	bool followed;	       /* the consumer is a follower, whose own progress is outdated */
-	bool pauses;	       /* the leadership changes, so the consumer waits with WAIT_PEER */
-	/* Numbers of log items proposed and committed; 0 if this server leads the stream. */
+	bool pauses;	       /* a change of leader is under way, so the consumer must wait */
+	/* How many changes the consumer has proposed to its Raft log, and how many of them are
+	 * committed.  Both are 0 if this server also leads the stream. */
 	uint64_t proposed, confirmed;
 };
 

@@ -144,7 +144,8 @@ arm_unchecked(struct schedule *e)
 		timer_advance(&s->lane->timers, &e->timer, s->js->now);
 }
 
-/* Timers run on the monotonic clock, so they are armed again once the wall clock has been set. */
+/* Periodically checks whether the wall clock was set.  If so, it sets all schedules' timers anew,
+ * since they run on the monotonic clock. */
 static void
 follow_clock(struct timer *t)
 {
@@ -242,8 +243,8 @@ schedule_announced(struct str next, int64_t *at)
 	return (0);
 }
 
-/* A follower learns the next time of a schedule from the messages that the leader produced.  So does a leader that
- * replays its log after a restart; any other leader is at that time already, or beyond it. */
+/* Sets a schedule's next firing from `next`, the Nats-Schedule-Next header of a message that it
+ * produced.  Followers need that, and so does a leader that replays its log after a restart. */
 static void
 follow_leader(struct schedule *e, struct str next)
 {
@@ -274,7 +275,8 @@ schedules_see(struct js_stream *s, const struct store_message *m)
 		store(add(s, m->subject, m->seq, at), true);
 }
 
-/* Called during a removal, when the store must not be changed, so a timer cancels the schedule. */
+/* A message is being removed.  If it is a schedule, a timer cancels that soon, since the store must
+ * not be changed during a removal. */
 void
 schedules_lose(struct js_stream *s, uint64_t seq, struct str subject)
 {

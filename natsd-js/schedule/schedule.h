@@ -14,7 +14,7 @@
  * set. */
 int schedule_check(struct publish *);
 
-/* schedule_has_room - live schedules are on the heap, so a container's memory limits their number. */
+/* schedule_has_room - whether the memory budget for schedules allows one on this subject. */
 bool schedule_has_room(const struct js_stream *, struct str subject);
 
 /* schedule_next - computes from the headers the firing after `previous`, skipping those before

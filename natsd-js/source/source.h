@@ -83,7 +83,8 @@ struct source {
 	/* One for each configured subject transform; a NULL entry leaves the subject as it is. */
 	struct transform **transforms;
 	unsigned transform_count;
-	struct filter_entry *direct; /* its entry in the account's direct_mirrors */
+	/* This mirror's entry in the account's table of mirrors that serve direct gets. */
+	struct filter_entry *direct;
 
 	/* Durable state, also in Raft logs, snapshots and backups.  A mirror's position is its
 	 * stream's last sequence. */
@@ -109,7 +110,9 @@ struct source {
 	 * of its last message (0: never). */
 	int64_t heartbeat, asked_at, heard_at;
 	unsigned failures;
-	unsigned silences; /* consumers that fell silent since the source last caught up */
+	/* How many of this source's consumers on the origin have fallen silent since the source
+	 * last caught up. */
+	unsigned silences;
 	unsigned api_level; /* JetStream API level in its requests; lowered for an older origin */
 	uint64_t stalled_on; /* hash of the flow control subject that the last heartbeats named */
 	unsigned stalls;

@@ -13,7 +13,8 @@
 /* A stall is reported once this many heartbeats in a row name the same flow control request. */
 #define STALLS_REPORTED 3u
 
-/* A mirror's position is its stream's last sequence, which a purge may move ahead of the origin. */
+/* Returns the origin sequence up to which messages are copied.  For a mirror that is its own last
+ * sequence, which a purge may move ahead of the origin. */
 uint64_t
 source_copied_seq(struct source *src)
 {
@@ -73,8 +74,8 @@ take_heartbeat(struct source *src, struct str headers)
 	(void)num_parse_u64(header_get(headers, STR("Nats-Last-Stream")), 0, STORE_SEQ_MAX, &src->passed_seq);
 	if (stalled.n == 0 && src->lag == 0)
 		src->silences = 0;
-	/* A heartbeat without a stall means that the origin has nothing left: the pending messages
-	 * were removed there. */
+	/* A heartbeat that awaits no flow control reply means that the origin has nothing left to
+	 * send: the pending messages were removed there. */
 	if (stalled.n == 0 && src->filling)
 		source_set_lag(src, 0);
 	track_stall(src, stalled);
@@ -143,7 +144,8 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	return (r);
 }
 
-/* A gap in the deliveries, or a refused copy, starts a new consumer at the missing message. */
+/* Stores a copy of a message that the origin has delivered.  A gap in the deliveries, or a refused
+ * copy, starts a new consumer at the missing message. */
 static void
 take_message(struct source *src, struct request *rq)
 {

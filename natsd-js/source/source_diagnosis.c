@@ -112,7 +112,8 @@ list_filters(const struct stream_source *c, struct str filters[FILTERS_MAX])
 	return (n);
 }
 
-/* The subjects of the origin are known only if this server has a copy of it. */
+/* Whether the source's filters match nothing in the origin stream; if so, fills in `d`.  The
+ * subjects of the origin are known only if this server has a copy of it. */
 static bool
 matches_nothing(const struct source *src, struct diagnosis *d)
 {

@@ -112,9 +112,8 @@ js_server_may_reserve_beside(const struct jetstream *js, const struct stream_con
 	return (reserve(others, bytes, server_limit(js, c->storage), c->storage, why));
 }
 
-/*
- * Unless the account's limits are tiered by replica count, max_bytes counts once for each replica.
- */
+/* Checks a stream's configuration against its account's limits; -1 sets `why`.  Unless the
+ * account's limits are tiered by replica count, max_bytes counts once for each replica. */
 int
 js_account_may_reserve(const struct js_account *a, const struct stream_config *c,
     const struct account_figures *others, bool joins, struct api_failure *why)
@@ -139,9 +138,8 @@ js_exceeds_limit(const struct jetstream *js, enum storage storage)
 	return (!fits(js->lanes[storage]->used_bytes, 0, server_limit(js, storage)));
 }
 
-/*
- * A limit that is tiered by replica count applies to one copy of the data; any other to all copies.
- */
+/* Checks that server and account may store `bytes` more; -1 sets `why`.  A limit that is tiered by
+ * replica count applies to one copy of the data; any other to all copies. */
 int
 js_account_may_store(const struct js_account *a, const struct stream_config *c, uint64_t bytes,
     struct api_failure *why)

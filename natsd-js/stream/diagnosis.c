@@ -106,7 +106,8 @@ stream_diagnose_intake(const struct js_stream *s, struct diagnosis *d)
 	    diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, so the stream takes no new messages."));
 }
 
-/* A stream with sources, a mirror or a transform may hold any subject, so it is not checked. */
+/* Whether none of the filters can match a subject of the stream; if so, fills in `d`.  A stream
+ * with sources, a mirror or a transform may hold any subject, so it is not checked. */
 bool
 stream_diagnose_filters(const struct js_stream *s, const struct str *filters, unsigned n, struct diagnosis *d)
 {

@@ -24,7 +24,8 @@ enum reader_state {
 	READER_STUCK, /* an operator has to act */
 };
 
-/* The codes are stable, and described in docs/troubleshooting.md. */
+/* Each row has a cause's name, its code in replies, and the enum reader_state that it implies.  The
+ * codes are stable, and described in docs/troubleshooting.md. */
 #define CAUSE_LIST(C)						\
 	C(OFFLINE, "offline", STUCK)				\
 	C(NO_QUORUM, "no_quorum", STUCK)			\

@@ -6,9 +6,10 @@
 
 /* How long requests may hold a stream exclusively, back to back, before they have to pause. */
 #define SERIES_NS (40 * NS_PER_MS)
-#define PAUSE_TURNS 6u /* turns without a hold, which let the stream's other work run */
-/* The most slow reads that are checked for a publish.  With more, it waits if any checked one is a
- * get. */
+/* Turns in which no request may lock the stream, so that the stream's other work can run. */
+#define PAUSE_TURNS 6u
+/* A publish waits for its own connection's unfinished message gets.  About this many queued reads
+ * are searched for one; if there are more, any get among those searched makes it wait. */
 #define READS_CHECKED 64u
 
 static bool
@@ -17,8 +18,8 @@ has_paused(const struct js_stream *s)
 	return (!s->hold.active && s->js->turns - s->hold.last_turn > PAUSE_TURNS);
 }
 
-/* Whether the request must wait because the stream has been held for too long.  A slow read is
- * exempt, since the pause is meant to let it run. */
+/* Whether the request must wait because requests have kept the stream locked for too long.  A read
+ * that takes several slices is exempt, since the pause is meant to let it run. */
 static bool
 awaits_pause(const struct request *rq)
 {

@@ -54,8 +54,9 @@ struct js_stream {
 	 * State of the work in progress.  Only tasks, open batches and schedules survive a restart.
 	 */
 	uint64_t commit;     /* number of the lane's last commit that concerns this stream */
-	/* lane.part at the stream's last ordinary work.  Later output may skip the wait for a
-	 * commit only once that part is sent. */
+	/* Which portion of the lane's output (lane.part) has the stream's last output that waits
+	 * for a commit.  Later output may be sent ahead of a commit only once that portion has
+	 * left. */
 	uint64_t part;
 	/* The first sequence stored by the open commit and by the one in flight, at index commit %
 	 * 2. */
@@ -70,7 +71,8 @@ struct js_stream {
 	} recent_removals[2];
 	/* The stream's size as last added to its account's and lane's totals. */
 	uint64_t used_bytes;
-	unsigned used_replicas; /* where used_bytes is counted in js_account.used_by_replicas */
+	/* The replica count under which its account counts the stream's bytes. */
+	unsigned used_replicas;
 	/* It has changed on a parallel thread, and is listed for js_streams_count_changed. */
 	bool uncounted;
 	SLIST_ENTRY(js_stream) changed;
@@ -84,7 +86,7 @@ struct js_stream {
 	/* Usually NULL.  Called before a message, removal or update, which fails unless it returns
 	 * RESULT_OK. */
 	enum result (*before_write)(struct js_stream *);
-	struct replica *replica;  /* the state behind `log` in a cluster; else NULL */
+	struct replica *replica;  /* the stream's replication state; NULL outside a cluster */
 	struct gate *gate; /* holds output until Raft commits; NULL: the stream is not replicated */
 	/*
 	 * If not 0, a repair is removing the messages from this sequence on, to fetch them again.
@@ -98,17 +100,17 @@ struct js_stream {
 		bool due, unwanted;
 		uint64_t from, after_proposal;
 	} sweep;
-	/*
-	 * Number of the last Raft proposal that removes messages because a consumer lost interest.
-	 */
+	/* Number of the last Raft proposal that removes messages which a consumer no longer
+	 * wants. */
 	uint64_t withdrawal;
-	int64_t withdrawal_until; /* until this time, further such removals update `withdrawal` */
+	/* Until this monotonic time, removals of unneeded messages count as caused by the consumer
+	 * that last lost interest in them. */
+	int64_t withdrawal_until;
 
 	struct request_queues requests;
 	struct hold hold; /* set while one request keeps the stream unchanged (hold.h) */
-	/*
-	 * The stream has requests in its account's queue until that queue's `taken` reaches this.
-	 */
+	/* The stream has requests waiting in its account's queue until this many in total have left
+	 * that queue. */
 	uint64_t parked_with_account;
 
 	/* Unfinished long operations (task.h), and those that wait for a disk fault to end. */
@@ -116,7 +118,9 @@ struct js_stream {
 	struct task *newest_task;  /* the task that the last removal has queued; may be NULL */
 	struct timer task_timer, unblock_timer;
 	struct dirty tasks_dirty;
-	unsigned labels; /* bits of api/stored_feature.h, as stored under STREAM_LABELS_KEY */
+	/* Bits for the features that the stream's stored state uses, and that an earlier release
+	 * may lack (api/stored_feature.h). */
+	unsigned labels;
 	struct stream_loading *loading; /* NULL unless its consumers are being loaded or unloaded */
 	unsigned frozen; /* number of backups that are saving its consumers; requests wait */
 	bool suspect; /* the stream is blamed for an earlier crash of natsd-js */
@@ -128,7 +132,7 @@ struct js_stream {
 	struct {
 		uint64_t below;	   /* messages below this sequence are evicted; 0: none yet */
 		uint64_t proposal; /* number of the purge's Raft proposal */
-		uint64_t limit;	   /* on a follower: the max_bytes on which its request is based */
+		uint64_t limit; /* on a follower: the stream's max_bytes when it asked to evict */
 		int64_t at;	   /* monotonic time at which messages were last evicted */
 		int64_t judge_at;  /* earliest time for the next attempt to make room */
 	} eviction;
@@ -137,9 +141,8 @@ struct js_stream {
 	struct name_list batches[2]; /* open batches, by enum batch_kind (batch/batch.h) */
 	/* While an atomic batch is stored: commit room for its remaining messages. */
 	size_t batch_bytes;
-	/*
-	 * The sequence after the atomic batch being stored; 0 once its removals are left to tasks.
-	 */
+	/* The sequence after the last message of the atomic batch being stored.  0 once background
+	 * tasks are queued to apply the batch's roll-ups and limits. */
 	uint64_t batch_end;
 	uint64_t batch_messages;     /* number of messages in the atomic batch being stored */
 	struct schedules *schedules; /* schedule/schedule.h; NULL: the stream allows none */
@@ -157,11 +160,11 @@ struct js_stream {
 	uint64_t consumers_added;   /* total so far; never decreases */
 	uint32_t exempt_consumers;  /* consumers of mirrors and sources, which limits ignore */
 	uint32_t consumers_led, consumers_offline;
-	/* Consumers woken by the newest message have their timers due by then. */
+	/* Monotonic time by which the consumers woken for the newest message are due to deliver. */
 	int64_t delivers_at;
-	bool news_full;		  /* `news` is full, so further changes have to wait */
+	bool news_full; /* too many changes are queued for consumers, so further ones must wait */
 	struct news *news;	  /* changes queued for consumers (consumer_news.c); may be NULL */
-	uint64_t news_end;	  /* the number that the next change in `news` gets */
+	uint64_t news_end;	  /* the number that the next change queued for consumers gets */
 	/* Deleted consumers whose deliveries are still being removed from the store. */
 	LIST_HEAD(, forgotten) forgotten;
 };
@@ -182,7 +185,7 @@ stream_is_replicated(const struct js_stream *s)
  * call->why says which. */
 struct js_stream *api_stream(struct api_call *);
 
-/* js_walk_children - for a name_walk through accounts, streams and consumers. */
+/* js_walk_children - callback for name_walk: an account's streams, or a stream's consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
 /* js_stream_is_blocked - whether the stream is replicated, and stopped at a removal by a disk
@@ -227,7 +230,7 @@ js_stream_ready(struct js_stream *s, size_t bytes)
 	return (js_stream_is_busy(s) ? WAIT_STREAM : lane_room(s->lane, bytes));
 }
 
-/* js_stream_resume - timer_resume() for a timer of its lane. */
+/* js_stream_resume - reschedules a timer of the stream according to the result `r` of its work. */
 static inline void
 js_stream_resume(struct js_stream *s, struct timer *t, enum result r)
 {

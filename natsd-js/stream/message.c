@@ -248,7 +248,10 @@ message_apply(struct proposal *p)
 		if (!pm->fetched && !covered)
 			task_enforce_limits(s, &m->subject);
 	}
-	/* If an interest stream has skipped the message, its subject has nothing to roll up. */
+	/* A Nats-Rollup header removes the older messages of the subject, or of the stream.  With
+	 * `covered`, a queued task does that, but it sees only stored messages.  A message is
+	 * `skipped` (not stored) if no consumer wants its subject, which then has no older messages
+	 * either. */
 	if (pm->rollup == ROLLUP_SUBJECT && !covered)
 		purge_subject(s, m, m->subject);
 	else if (pm->rollup == ROLLUP_ALL && (!covered || pm->skipped))

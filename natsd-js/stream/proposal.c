@@ -14,7 +14,8 @@ static const struct {
 	PROPOSAL_LIST(ROW)
 };
 
-/* A consumer that was blamed for a crash is cleared once it changes, since it evidently works. */
+/* Notes that a proposal has changed the stream.  Its consumer, if suspected of an earlier crash, is
+ * cleared, since it evidently works. */
 static void
 track_change(const struct proposal *p)
 {

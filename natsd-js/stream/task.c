@@ -173,8 +173,7 @@ start_slice(struct js_stream *s, const struct task *t)
 	return (c == NULL || c->offline != NULL ? RESULT_OK : consumer_find_start(c));
 }
 
-/* Nothing is left to do if the consumer has become replicated: its Raft log then sets its
- * deliveries. */
+/* Continues a consumer's reset, unless it is gone or now takes its deliveries from a Raft log. */
 static enum result
 reset_slice(struct js_stream *s, const struct task *t)
 {
@@ -183,9 +182,7 @@ reset_slice(struct js_stream *s, const struct task *t)
 	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) ? RESULT_OK : consumer_finish_reset(c));
 }
 
-/*
- * The redelivery queue is not replicated, so a consumer that has lost the lead has nothing to do.
- */
+/* Queues some of a consumer's unacknowledged messages for redelivery; only its leader does so. */
 static enum result
 requeue_slice(struct js_stream *s, struct task *t)
 {
@@ -282,8 +279,8 @@ tasks_may_quote(struct str stored)
 	return (false);
 }
 
-/* The feature with which a stored task is labelled.  An earlier release drops tasks of unknown
- * kinds, so those whose loss would do harm need one. */
+/* The feature that a release must know to load a stored task of this kind.  Earlier releases drop
+ * unknown tasks; STORED_HARMLESS means that this is acceptable. */
 static enum stored_feature
 feature_of(enum task_kind kind)
 {
@@ -293,7 +290,7 @@ feature_of(enum task_kind kind)
 	case TASK_LIMITS:
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
-	case TASK_ROLL_UPS: /* no worse than 1.0.0, which dropped the end of a long task list */
+	case TASK_ROLL_UPS: /* if the task is dropped, superseded messages stay */
 	case TASK_REQUEUE: /* if the task is dropped, the deliveries still time out */
 		break;
 	case TASK_START:
@@ -424,7 +421,7 @@ report(struct js_stream *s, const struct task *t, const char *failure)
 		s->js->api->reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
 }
 
-/* The blocked tasks return to the head of the queue. */
+/* Retries the tasks that a disk fault has blocked, by moving them to the head of the queue. */
 static void
 on_unblock(struct timer *timer)
 {
@@ -698,9 +695,7 @@ tasks_load(struct js_stream *s)
 	if (stream_get(s->stored, TASKS_KEY, &value) != RESULT_OK)
 		return;
 	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
-		/*
-		 * An erasure waits for a checkpoint number, and those start anew with each process.
-		 */
+		/* Checkpoint numbers restart with the process: get the one to wait for anew. */
 		if (t.kind == TASK_ERASE)
 			t.seq = stream_resume_erasure(s->stored, t.keep);
 		task_enqueue(s, &t);
