@@ -57,9 +57,8 @@ loading_new(struct js_account *a, void (*slice)(struct timer *))
 	return (a->loading);
 }
 
-/*
- * A reload arrives between turns, where no step limit applies, so the slice gets a turn of its own.
- */
+/* Runs the first slice of loading or unloading an account at once.  Between turns, as during a
+ * reload, no step limit applies, so the slice gets a turn of its own. */
 static void
 run_first_slice(struct loading *l)
 {
@@ -90,7 +89,8 @@ unload_at_once(struct js_account *a)
 
 static void load_later(struct jetstream *, struct js_account *only);
 
-/* As in nats-server, memory streams end with their account's JetStream. */
+/* Takes some of an account's streams out of service.  Memory streams are deleted, as in
+ * nats-server. */
 static void
 unload_slice(struct timer *t)
 {
@@ -137,7 +137,8 @@ read_account_table(struct jetstream *js)
 	struct js_account *a;
 
 	while (account_table_name(table, js->account_ids_seen + 1, name) == 0) {
-		/* The table calls the system account $SYS, whatever its name. */
+		/* The account table always calls the system account $SYS; use its configured
+		 * name. */
 		if (js->account_ids_seen + 1 == ACCOUNT_SYSTEM &&
 		    access->system_account != ACCESS_NO_ACCOUNT && access->system_account != 0)
 			snprintf(name, sizeof(name), STR_FMT,
@@ -193,7 +194,7 @@ pass_if_unserved(void *arg, struct stream *stored)
 	return ((a != NULL && (a->limits.enabled || a->loading != NULL)) || u->fn(u->arg, stored));
 }
 
-/* Compares counts only, so that callers can usually skip the walk through all stored streams. */
+/* Whether every stored stream is in service.  Only counts are compared, so it is cheap. */
 static bool
 all_are_loaded(const struct jetstream *js)
 {
@@ -308,7 +309,8 @@ follow_limits(struct js_account *a)
 		unload_later(a);
 	if (a->js->cluster != NULL)
 		host_account_changed(a);
-	/* In a cluster the front passes requests on to the system account. */
+	/* In a cluster only the system account subscribes to the API, since the front passes the
+	 * other accounts' requests on to it. */
 	if (!a->configured || (!a->limits.enabled && a->limits.api_imported) ||
 	    (a->js->cluster != NULL && a != a->js->system))
 		endpoints_close(&a->api);

@@ -327,7 +327,8 @@ finish_stream(struct report *r, struct js_stream *s)
 	return (RESULT_OK);
 }
 
-/* As in nats-server, an account's "reserved" figures are its limits, and -1 wraps around. */
+/* Opens an account's JSON object.  As in nats-server, its "reserved" figures are its limits, and -1
+ * (unlimited) is shown as the largest unsigned number. */
 static void
 begin_account(struct report *r, const struct js_account *a)
 {
@@ -369,8 +370,8 @@ visit_account(struct report *r, const struct js_account *a)
 		name_walk_skip(&r->walk);
 }
 
-/* A stream may be freed between slices, so it is looked up again by name.  Accounts are never
- * freed. */
+/* Writes one slice of the accounts' details.  A stream may be freed between slices, so it is looked
+ * up again by name.  Accounts are never freed. */
 static enum result
 write_accounts(struct report *r)
 {
@@ -606,8 +607,8 @@ write_trouble(struct report *r)
 
 /* ---- the stages ---- */
 
-/* The long "account_details" come last, so that the front finds the other members without scanning
- * them. */
+/* The stages of a monitoring report, in the order in which they are written.  The long
+ * "account_details" come last, so that the front finds the other members without scanning them. */
 static const struct stage {
 	uint32_t parts;			/* the stage runs if the query has any of these bits */
 	enum result (*write)(struct report *);

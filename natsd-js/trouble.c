@@ -109,8 +109,9 @@ begin(struct trouble *t)
 	return (RESULT_OK);
 }
 
-/* A missing leader is reported only if the health check fails too, which allows time for an
- * election.  Lag is not counted while the group changes its members, when it is normal. */
+/* Records the problems of a stream's or consumer's Raft group.  A missing leader is reported only
+ * if the health check fails too, which allows time for an election.  Lag is not counted while the
+ * group changes its members, when it is normal. */
 static void
 visit_replica(struct trouble *t, const struct replica *r)
 {
@@ -152,8 +153,8 @@ visit_sources(struct trouble *t, const struct js_stream *s)
 	}
 }
 
-/* Returns false if the stream's consumers are to be skipped.  An offline stream is left to the
- * health check. */
+/* Records the stream's problems.  Returns false if the stream's consumers are to be skipped.  An
+ * offline stream is left to the health check. */
 static bool
 visit_stream(struct trouble *t, struct js_stream *s)
 {

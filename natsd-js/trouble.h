@@ -1,19 +1,21 @@
 /*
- * trouble - JetStream's share of the survey of problems (natsd-front/monitor/problem/).
+ * trouble - lists JetStream's problems, such as a Raft group without a leader, for the front's
+ * monitoring pages (natsd-front/monitor/problem/).
  *
- * It visits all streams and consumers in slices, reads no messages, and writes a text whose size does not depend on their number:
+ * It visits all streams and consumers in slices, reads no messages, and writes the JSON object
+ * "trouble", whose size does not depend on their number.  Its members are:
  *
- *	"trouble": {
- *	    "found": [{"cause", "subject", "detail", "account"}],	the first few of each cause
- *	    "counts": {cause: how many there are},
- *	    "held_up": [{"account", "count"}],
- *	    "servers": [{"name", "offline", "is_local", "groups", "lagging", "sole_streams", "sole_example"}]
- *	}
- *
- * The causes are those of problem_list.h.  "servers" has the other servers that share a Raft group with this one, or have
- * the only copy of a stream.  The front knows sooner whether one of its own cluster is gone, so it judges them.
- * Only the front knows which accounts have expired.  So the findings of held_up name their account, "found" has the first of
- * each account, and "held_up" divides their count among the accounts.
+ *	"found"    the first few problems of each cause (problem_list.h), and each account's first
+ *		   stuck consumer or source: [{"cause", "subject", "detail", "account"}]
+ *	"counts"   the number of problems of each cause: {cause: count}
+ *	"held_up"  the number of stuck consumers and sources by account: [{"account", "count"}].
+ *		   It is split by account because only the front knows which accounts have expired.
+ *	"servers"  the other servers that this one depends on, each with "name", "offline" and:
+ *		   "is_local"      it is in this cluster, so the front knows sooner if it is gone
+ *		   "groups"        how many Raft groups it shares with this server
+ *		   "lagging"       in how many of them it is behind
+ *		   "sole_streams"  how many streams have their only copy there
+ *		   "sole_example"  the name of one such stream
  */
 #ifndef NATSD_JS_TROUBLE_H
 #define NATSD_JS_TROUBLE_H

@@ -88,7 +88,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	if (outbox_attach(&l->outbox, memory, bytes, err) != 0 ||
 	    (l->store = store_open(disk, &options, err)) == NULL ||
 	    outbox_recover(&l->outbox, store_marked(l->store, l->outbox.epoch), err) != 0) {
-		blame_nobody(); /* do not blame the stream that happened to be read last */
+		blame_nobody(); /* a later crash must not be blamed on the stream read last */
 		lane_free(l);
 		return (NULL);
 	}
@@ -232,7 +232,9 @@ lane_coming_events(const struct lane *first)
 		struct store_seen seen = l->seen;
 
 		events |= store_events(l->store, &seen);
-		if (seen.phase != 0) /* a checkpoint frees room stream by stream, and signals at its next phase */
+		/* A running checkpoint frees room, and reports that when it enters its next
+		 * phase. */
+		if (seen.phase != 0)
 			events |= WAIT_ROOM;
 	}
 	return (events);
@@ -283,8 +285,9 @@ lane_flush_all(struct lane *first)
 	return (all_flushed(first));
 }
 
-/* True if the open commit has no output, because its work bypassed it (lane.h).  No client waits
- * for such a commit, so the hub should not block on writing it. */
+/* Whether the open commit has no output left, because its replies were sent ahead of it through the
+ * memory lane.  No client waits for such a commit, so the hub thread should not block on writing
+ * it. */
 static bool
 is_only_bypassed(const struct lane *l)
 {
@@ -361,8 +364,9 @@ track_durable(struct lane *l, int64_t now)
 		hub_wait_ended(l->hub);
 		durations_add(&l->commit_times, now - l->in_flight.since);
 	}
-	/* Expire the copies of bypassed changes that this commit has made durable.  A copy with the
-	 * very time of the submit may belong to the next commit, hence the - 1. */
+	/* Changes that were answered ahead of their commit have a backup copy in shared memory.
+	 * Expire the copies that this commit has made needless.  One made at the very time of the
+	 * submit may belong to the next commit, hence the - 1. */
 	if (l->memory != NULL)
 		memos_advance(&l->memory->copies, l->in_flight.since - 1);
 	l->part_safe = l->in_flight.part;
@@ -461,7 +465,8 @@ lane_commit(struct lane *l, int64_t now)
 {
 	track_bypasses(l);
 	if (l->in_flight.number != 0 && !l->threaded)
-		(void)store_run(l->store); /* retries the commit, which has failed */
+		/* Without a sync thread, a commit still in flight has failed: retry it. */
+		(void)store_run(l->store);
 	else if (l->in_flight.number != 0 && store_all_done(l->store))
 		track_duration(l, now - l->in_flight.since);
 	track_durable(l, now);

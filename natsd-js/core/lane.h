@@ -47,8 +47,8 @@ struct dirty {
 	bool listed;
 };
 
-/* Tracks work that tries to send its output without waiting for a commit of the file store.  The
- * sizes and `promises` save the lane's values from before that work. */
+/* State of a bypass: work that tries to send its output without waiting for a commit of the file
+ * store.  It saves the lane's buffer sizes and `promises` flag from before that work. */
 struct bypass {
 	bool active, cancelled;
 	struct dirty start; /* marker in the lane's dirty list: later entries are this work's */
@@ -60,7 +60,8 @@ struct lane {
 	struct hub *hub;
 	unsigned index;
 	unsigned owner, owners; /* this lane's index among its store's lanes, and their count */
-	struct lane *first;	/* the lane with index 0, which holds the shared state */
+	/* The store's first lane; it holds the outbox and commit state for all. */
+	struct lane *first;
 	uint64_t epoch;		/* random id of the outbox; survives restarts of natsd-js */
 	struct store *store;
 	bool threaded;	      /* the store has a sync thread */
@@ -86,9 +87,11 @@ struct lane {
 	uint64_t entries;	    /* counts output entries, as a measure of the lane's load */
 	bool promises; /* the open commit has output that may leave only after a sync */
 	bool forked;
-	bool has_bypassed; /* output was passed to the memory lane since the last lane_commit */
-	/* Output that is kept out of the outbox while the lane runs on its own thread, or during a
-	 * bypass. */
+	/* Since the last lane_commit, output was sent through the memory lane so that it need not
+	 * wait for this lane's commit. */
+	bool has_bypassed;
+	/* Output that is not in the outbox yet, because the lane runs on its own thread, or because
+	 * the output may still be sent ahead of the commit. */
 	struct buf held;
 	struct bypass bypass;
 
@@ -101,7 +104,7 @@ struct lane {
 		uint64_t number; /* the commit being written; 0: none */
 		uint64_t outbox_end, part;
 		int64_t since;
-		bool awaited; /* it has changes or output, or lane_hurry was called */
+		bool awaited; /* the commit in flight has changes or output, or is urgent */
 		bool waits_for_disk;
 	} in_flight;
 	/* The dirty state did not fit even into an empty commit; retry after the store's next
@@ -119,8 +122,10 @@ struct lane {
 	int64_t trim_at;
 	bool lazy;    /* commits without output may be delayed: a Raft log has their changes */
 	bool carried; /* the open commit was copied to shared memory, and is not synced yet */
-	uint64_t bypassed; /* number of the last commit with work whose output bypassed it */
-	int64_t submit_at; /* a lazy, carried or bypassed commit may stay open until this time */
+	/* Number of the last commit with work whose output was sent without waiting for it. */
+	uint64_t bypassed;
+	/* A commit that no output waits for may stay open until this monotonic time. */
+	int64_t submit_at;
 
 	/*
 	 * Work is numbered in parts; a part ends whenever the open commit is submitted or copied to
@@ -128,7 +133,9 @@ struct lane {
 	 * and the last whose output was sent.
 	 */
 	uint64_t part, part_safe, part_sent;
-	struct lane *memory; /* in the file lane: the memory lane, which sends bypassing output */
+	/* In the lane of file streams: the lane of memory streams, through which goes the output
+	 * that need not wait for a disk. */
+	struct lane *memory;
 	/* This lane neither commits nor sends until `memory` has sent its outbox up to this
 	 * position. */
 	uint64_t memory_end;
@@ -189,7 +196,7 @@ lane_may_go_on(struct lane *l)
 	return (steps_spent() ? RESULT_AGAIN : lane_room(l, 0));
 }
 
-/* lane_withholds - a full disk holds up or refuses that kind of write. */
+/* lane_withholds - whether the disk is so full that writes of kind `use` wait or are refused. */
 static inline bool
 lane_withholds(const struct lane *l, enum space_use use)
 {
@@ -262,7 +269,7 @@ lane_backlog(const struct lane *l)
 	return (l->first->outbox.end - l->first->outbox.released + l->held.len * l->owners);
 }
 
-/* ---- bypassing the commits of the file store (lane_bypass.c) ---- */
+/* ---- sending output ahead of the file store's commit (lane_bypass.c) ---- */
 
 /*
  * lane_use_bypass - lets the file lane send output through the memory lane, and restores the
@@ -288,8 +295,9 @@ lane_cancel_bypass(struct lane *l)
 	l->bypass.cancelled = true;
 }
 
-/* lane_awaits_bypass_output - whether the memory lane still has output to send for this file lane.  Later
- * work may depend on that output, so the file lane must not commit or send yet. */
+/* lane_awaits_bypass_output - whether output that this lane of file streams has passed to the
+ * memory lane is still unsent.  Later work may depend on that output, so the file lane must not
+ * commit or send yet. */
 static inline bool
 lane_awaits_bypass_output(const struct lane *first)
 {

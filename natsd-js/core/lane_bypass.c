@@ -50,8 +50,9 @@ flush_nothing(struct dirty *d)
 	return (RESULT_OK);
 }
 
-/* Whether a bypass may begin.  It may not while the memory lane has unsent output, since the file
- * store cannot commit until the output of every bypass has left. */
+/* Whether work on a stream may send its output ahead of the commit, through the memory lane.  The
+ * stream's earlier output, numbered `part`, must have left.  So must all of the memory lane's,
+ * since the file store cannot commit while output passed to that lane is unsent. */
 static bool
 is_open(struct lane *l, uint64_t part)
 {
@@ -152,9 +153,8 @@ lane_end_bypass(struct lane *l, struct stream *stored, int64_t now)
 
 /* ---- recovery after a restart ---- */
 
-/*
- * The restored changes may span two commits and fill the journal, so it retries after a checkpoint.
- */
+/* Stores a key and value recovered after a crash; an empty value removes the key.  The recovered
+ * changes may fill the journal, so it retries once after a checkpoint. */
 static enum result
 restore_key(struct lane *l, struct stream *stored, struct str key, struct str value, struct err *err)
 {

@@ -14,10 +14,8 @@
 
 enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_MEMO, ENTRY_PROGRESS };
 
-/*
- * Found only in an outbox inherited from an earlier release.  That queued two replies to a large
- * publish, each preceded by this entry, which says whether it is the reply for a successful write.
- */
+/* An outbox entry that only earlier releases write.  For a large publish they queued both a success
+ * and a failure reply, each preceded by this entry; `written` marks the success reply. */
 struct condition {
 	uint64_t uid, first, last;
 	bool written;
@@ -28,8 +26,8 @@ struct progress {
 	uint64_t verdict;
 };
 
-/* Prefix of an ENTRY_MEMO that holds a copy of bypassed changes (lane_bypass.c).  An earlier
- * release reads it as the expiry time 0, and ignores the memo. */
+/* Prefix of an ENTRY_MEMO with a backup of changes that were answered ahead of their commit
+ * (lane_bypass.c).  An earlier release reads it as the expiry time 0, and ignores the entry. */
 #define COPY_TAG STR("\0\0\0\0\0\0\0\0")
 
 #define HELD_KEPT_BYTES ((size_t)1 << 20)
@@ -225,7 +223,7 @@ lane_recover_output(struct lane *l)
 	}
 }
 
-/* The copy that lane_memo_copy has put into this entry; empty for any other entry. */
+/* Returns the backup of uncommitted changes in this outbox entry; empty if it holds none. */
 static struct str
 copy_in(const struct outbox_entry *entry)
 {
@@ -263,15 +261,17 @@ lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg
 	}
 }
 
-/* Whether to send the reply that follows a struct condition.  If the journal showed any failed
- * write, it may be this message's, so the publisher gets neither success nor failure. */
+/* An earlier release queued both a success and a failure reply to a large publish.  Returns whether
+ * to send the one that `c` marks.  If the replayed journal showed any failed write, it may be this
+ * message's, so neither is sent. */
 static bool
 holds(const struct lane *l, const struct condition *c)
 {
 	return (c->written && !store_replayed_refusal(l->store));
 }
 
-/* Without a front, output is dropped: its clients are gone.  false: the ring is full. */
+/* Sends or applies the next outbox entry.  Without a front, output is dropped: its clients are
+ * gone.  false: the ring is full. */
 static bool
 send_entry(struct lane *l)
 {
@@ -320,7 +320,7 @@ lane_send(struct lane *l)
 		while (l->send_at < l->outbox.committed && send_entry(l))
 			;
 		if (!hub_flush(l->hub))
-			return; /* a turn follows when the front has made room */
+			return; /* the ring is full; the front wakes us when it has made room */
 		KILL_POINT("js: sent");
 		outbox_release(&l->outbox, l->send_at);
 		l->events |= WAIT_ROOM;

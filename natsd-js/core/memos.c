@@ -32,7 +32,8 @@ track_expiry(struct memos *all, struct str memo)
 	return (until);
 }
 
-/* Also rewrites the file without the expired memos; `read` may be NULL. */
+/* Calls `read`, unless NULL, for each unexpired record, and rewrites the file without the
+ * others. */
 void
 memos_load(struct memos *all, memo_reader *read, void *arg)
 {

@@ -20,17 +20,20 @@
 
 #define TIMER_NEVER INT64_MAX
 #define WAIT_LIMIT_NS (100 * NS_PER_MS)
-#define CROWD_SIZE 16u		      /* waiting timers that WAIT_ROOM or WAIT_PEER wakes at once */
-#define CROWD_DELAY_NS (5 * NS_PER_MS) /* delay for the waiting timers beyond CROWD_SIZE */
+/* The most timers that one WAIT_ROOM or WAIT_PEER event wakes at once; the rest are delayed. */
+#define CROWD_SIZE 16u
+/* When an event wakes more than CROWD_SIZE timers, the rest fire this much later. */
+#define CROWD_DELAY_NS (5 * NS_PER_MS)
 #define EVENT_SETS (2u * WAIT_PEER / WAIT_ROOM)
 
 struct timer { /* embedded in the object that it serves, which sets `fire` */
 	void (*fire)(struct timer *);
 	int64_t at;
 	uint32_t place; /* position in the heap, from 1; 0: the timer is not set */
-	bool local;	/* may fire on its lane's own thread (lane_fork), not only the hub's */
+	bool local;	/* may fire on a parallel stream thread, not only on the hub thread */
 	uint8_t events; /* WAIT_* events that make the timer due before `at` */
-	bool at_limit;	/* `at` is only the WAIT_LIMIT_NS timeout of a wait */
+	/* The timer waits for an event, and `at` is only the timeout of that wait. */
+	bool at_limit;
 #ifdef NATSD_KILLPOINTS
 	int64_t deadline; /* the earliest time that its owner has asked for; 0: none */
 #endif
@@ -40,8 +43,9 @@ struct timer { /* embedded in the object that it serves, which sets `fire` */
 struct timers { /* zeroed: empty */
 	struct heap heap;
 	uint32_t waiting;
-	/* The timer that fired only because its wait timed out, unless it has waited again.  It
-	 * reveals a missing js_signal. */
+	/* For invariant checks: the timer being fired because its wait for an event timed out.  If
+	 * its work goes on without waiting again, some code forgot to report the event
+	 * (js_signal). */
 	const struct timer *doubted;
 	struct waiters {
 		TAILQ_HEAD(, timer) list; /* the oldest first */

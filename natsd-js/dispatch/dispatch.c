@@ -15,7 +15,8 @@
 /* The longest that a publish waits for space on a full disk; clients time out after 5 s. */
 #define ROOM_WAIT_MAX_NS (4 * NS_PER_S)
 
-/* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
+/* Chooses the lane whose commit the request's reply waits for.  A reply that shows only durable
+ * state takes the memory streams' lane, where it waits for no sync. */
 static struct lane *
 lane_for(const struct request *rq)
 {
@@ -40,7 +41,9 @@ lane_for(const struct request *rq)
 	return (js_account_is_unsettled(rq->account) ? files : memory);
 }
 
-/* The front has the subscriptions of the previous process, so a request may come before its consumer is loaded. */
+/* Assigns a request for a consumer to its stream if that is still loading, so that the request
+ * waits.  After a restart the front keeps the old subscriptions, so such requests can arrive
+ * early. */
 static void
 await_consumer(struct request *rq)
 {

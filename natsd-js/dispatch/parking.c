@@ -17,7 +17,8 @@
 
 /* ---- the queues ---- */
 
-/* Requests that named a stream before it existed may still be in the account's queue. */
+/* Whether the stream's requests must join its account's queue to stay in order: requests that named
+ * the stream before it existed may still wait there. */
 static bool
 follows_account(const struct js_stream *s)
 {
@@ -178,7 +179,8 @@ retry_first(struct request_queue *q)
 	return (own != q);
 }
 
-/* Any request may delete its stream, and the queue with it. */
+/* Retries waiting requests, queue by queue, until the slice ends.  A request may delete its stream
+ * and so its own queue; js->resuming is then NULL. */
 void
 requests_resume(struct jetstream *js)
 {

@@ -24,7 +24,9 @@ struct js_account {
 	bool configured; /* the options or a JWT define the account */
 	bool loaded;	 /* its streams are in service */
 	struct loading *loading; /* NULL unless its streams are being loaded or unloaded */
-	uint64_t blame;		 /* seed of its streams' keys in the crash record (core/blame.h) */
+	/* Hash seed for the ids by which a crash is attributed to one of the account's streams
+	 * (core/blame.h). */
+	uint64_t blame;
 	struct endpoint *api;
 
 	struct name_list streams;
@@ -60,7 +62,8 @@ struct js_account {
 
 	/* The remaining members are used only in a cluster. */
 	struct id_table usage; /* the account's storage use, by server (cluster/usage.c) */
-	/* Added to used_bytes, this gives the tier's bytes on all servers. */
+	/* Add this to used_bytes to get the account's usage on all servers, for one tier of limits
+	 * (by replica count) and storage type. */
 	int64_t tier_offset[JS_TIERS][STORAGES];
 	/* The account's leaf node link is down, so this server should lead none of its streams or
 	 * consumers. */

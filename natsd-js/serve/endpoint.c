@@ -12,7 +12,8 @@
 #define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
 
-/* The front restarts a natsd-js that sends it an invalid subject, and clients choose subjects. */
+/* Whether the front accepts a subscription to this subject.  Clients choose subjects, and an
+ * invalid one would have natsd-js restarted. */
 static bool
 is_sendable(struct str subject)
 {
@@ -40,8 +41,9 @@ is_awaited(const struct endpoint_owner *o)
 	return (o->account->loading != NULL || o->is_loading);
 }
 
-/* A SUB that is sent at once could overtake an UNSUB in the outbox, from an account that was just
- * unloaded.  In that case the SUB is also queued behind it. */
+/* Sends a SUB to the front: at once if it is urgent, else with the commit.  A SUB that is sent at
+ * once could overtake an UNSUB in the outbox, from an account that was just unloaded.  In that case
+ * the SUB is also queued behind it. */
 static void
 subscribe(const struct endpoint_owner *o, const struct frame_sub *sub)
 {
@@ -62,9 +64,8 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	struct jetstream *js = owner->account->js;
 	struct frame_sub sub = { .account = owner->account->id, .subject = subject,
 		.queue = owner->queue };
-	/*
-	 * Seeding with the epoch makes the sid unguessable, yet the same after natsd-js restarts.
-	 */
+	/* The outbox's random id (epoch) makes the subscription id unguessable, yet the same after
+	 * natsd-js restarts. */
 	uint64_t seed = js_memory_lane(js)->epoch ^ owner->id ^ (uint64_t)sub.account << 40;
 	struct endpoint *e;
 	char *text;
@@ -108,7 +109,8 @@ endpoints_close(struct endpoint **list)
 	}
 }
 
-/* A withdrawal's number is a monotonic time, so the numbers keep rising across restarts. */
+/* Unsubscribes the endpoints, but keeps serving them.  Returns the serial number of the last UNSUB,
+ * or 0 if none was sent.  It is based on monotonic time, so it keeps rising across restarts. */
 uint64_t
 endpoints_withdraw(const struct endpoint *list)
 {
@@ -159,7 +161,8 @@ watch_begin(struct js_account *a, struct watch *w, struct str subject, struct st
 
 	watch_end(js, w);
 	pthread_mutex_lock(&js->watch_lock);
-	/* The inbox may still hold reports for the watches of an earlier process. */
+	/* The id includes the number of this process, since the inbox may still hold reports for
+	 * the watches of an earlier one. */
 	w->id = ((uint64_t)hub_life(js->hub) << 44) + ++js->watch_count;
 	w->account = a->id;
 	w->subject = subject;

@@ -1,6 +1,6 @@
 /*
- * endpoint - JetStream's standing orders to the front: subscriptions, and watches on the interest
- * in a subject.  A new front gets all of them again.
+ * endpoint - JetStream's subscriptions at the front ("endpoints"), and its requests to be told
+ * whether a subject has subscribers ("watches").  All are sent again to a new front.
  */
 #ifndef NATSD_JS_SERVE_ENDPOINT_H
 #define NATSD_JS_SERVE_ENDPOINT_H
@@ -18,7 +18,8 @@ struct endpoint_ops {
 	void (*take)(struct request *, void *arg);
 	/* refuse - replies with this error and changes nothing.  NULL: no reply. */
 	void (*refuse)(struct request *, const struct api_failure *);
-	/* dry_run - calls hub_traced() with what take() would do.  NULL: it is not traced. */
+	/* dry_run - for a traced message that must not be delivered: reports through hub_traced()
+	 * what take() would do.  NULL: nothing is reported. */
 	void (*dry_run)(struct request *, const struct hub_request *);
 	bool takes_deliveries; /* it receives a consumer's deliveries, for a mirror or source */
 };
@@ -71,7 +72,9 @@ struct watch {
 	uint64_t change; /* number of the front's newest report; 0: none yet */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
-	bool doubts; /* with `matching`: the first report comes even if there is interest */
+	/* Call `changed` for the first report even if the subject has subscribers.  Matters only
+	 * with `matching`, which otherwise assumes that it has. */
+	bool doubts;
 	bool is_lost;		   /* the front could not be asked */
 	struct str subject, queue; /* borrowed until watch_end */
 	LIST_ENTRY(watch) link;

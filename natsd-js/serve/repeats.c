@@ -160,7 +160,8 @@ hash_on(uint64_t hash, struct str text)
 	return (XXH3_64bits_withSeed(text.p, text.n, hash) | 1);
 }
 
-/* The epoch is random and secret, so clients cannot make keys collide. */
+/* Hashes the request's account and subject with `text`.  The seed is random and secret, so clients
+ * cannot make keys collide. */
 static uint64_t
 key_of(const struct request *rq, struct str text)
 {
@@ -253,8 +254,8 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 		    .payload = payload });
 }
 
-/* Only reply subjects that the import into the system account has made ("_R_.") identify a request.
- * A client may use any other one again. */
+/* Remembers that the request with this subject and reply subject was served.  Only reply subjects
+ * that a service import has generated ("_R_.") are unique; a client may reuse any other. */
 void
 repeats_record_served(struct jetstream *js, struct str subject, struct str reply)
 {

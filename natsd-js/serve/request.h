@@ -23,7 +23,7 @@ enum request_kind {	  /* flags, which may be combined */
 	/* Touches only its stream, so it may run on that stream's thread (dispatch/parallel.h). */
 	REQUEST_LOCAL = 32,
 	REQUEST_CLUSTER = 64, /* from another server: it overtakes waiting requests */
-	/* A purge or deletion of a stream.  On a full disk it counts as USE_REMOVAL, and it
+	/* A purge or deletion of a stream.  It may use the disk space reserved for removals, and
 	 * overtakes removals that a disk fault has blocked. */
 	REQUEST_FREES = 128,
 	/* It overtakes waiting requests, and its reply waits for no disk. */
@@ -31,8 +31,8 @@ enum request_kind {	  /* flags, which may be combined */
 	/* With REQUEST_READS: it changes a Raft group's leader or members, though no store. */
 	REQUEST_MOVES = 0x20000,
 	REQUEST_LISTS = 0x40000,  /* it lists streams or consumers, and has to show each change that was answered */
-	/* A removal other than REQUEST_FREES; on a full disk it counts as USE_REMOVAL
-	 * (common/disk/space_level.h). */
+	/* A removal other than a stream's purge or deletion.  It may use the disk space reserved
+	 * for removals (common/disk/space_level.h). */
 	REQUEST_REMOVES = 0x80000,
 	/* It concerns a consumer that does not outlive the server, so its reply need not wait for a
 	 * sync, unless take() calls lane_cancel_bypass. */
@@ -65,7 +65,7 @@ struct request {
 	bool poisoned;	      /* it has crashed natsd-js before, so it is refused */
 	bool untimed;	      /* the front gave no arrival time; msg.tail.arrived may be too late */
 	bool slow;	      /* it needs several slices, so later requests may overtake it */
-	bool searches;	      /* it is `slow`, and is a get of messages */
+	bool searches;	      /* the request is a message get that needs several slices */
 	uint64_t progress;    /* how much of the reply is sent; see request_save_progress */
 	struct lookup *lookup; /* state of a read that takes several slices; may be NULL */
 
@@ -103,14 +103,15 @@ struct request_queues { /* the waiting requests of a stream or an account */
 /* Lets one request keep its stream unchanged over several slices (stream/hold.h). */
 struct hold {
 	bool active;
-	int64_t series_at; /* when the current run of back-to-back holds began */
+	/* Monotonic time since which requests have kept the stream unchanged without a pause. */
+	int64_t series_at;
 	int64_t last_slice_at;
 	unsigned last_turn;
 };
 
 /* The state of a read that takes several slices. */
 struct lookup {
-	struct hold *hold; /* NULL: the stream may change between its slices */
+	struct hold *hold; /* the lock that keeps the stream unchanged between slices; NULL: none */
 	struct stream_filter *filter;
 	unsigned stage;
 	uint64_t seq, left, last;

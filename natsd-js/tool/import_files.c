@@ -31,7 +31,7 @@ static const struct import_known in_messages[] = {
 	END,
 };
 
-/* A stream, an open batch, a restore and a Raft log are stored alike. */
+/* The files of a nats-server message store: a stream, an open batch, a restore or a Raft log. */
 #define STORE_FILES                                                                                \
 	META_FILES, FILE_NAMED("sources.db"), FILE_NAMED("*.tmp"),                                 \
 	{ "msgs", in_messages, false },                                                            \

@@ -53,7 +53,8 @@ import_tell(const char *fmt, ...)
 	print_line(line);
 }
 
-/* The marker file is created at once, since a resumed import does not read this stream again. */
+/* Reports a part that is not imported, and creates the file that marks the import as incomplete.
+ * That is done at once, since a resumed import does not read this stream again. */
 void
 import_leave_out(struct import *im, const char *what)
 {
@@ -188,7 +189,8 @@ prepare(const char *into, struct err *err)
 	return (0);
 }
 
-/* The streams of an earlier run are kept only if it read the same source in the same way. */
+/* Creates the folder of a new import, or accepts that of an interrupted one if it read the same
+ * source with the same --replicated flag.  Returns 0 or -1. */
 static int
 begin_or_continue(const char *into, const struct foreign_origin *origin, struct err *err)
 {

@@ -136,7 +136,8 @@ read_meta(struct source *s, const char *folder, const char *consumer, struct dec
 
 /* ---- messages ---- */
 
-/* The index is optional: nats-server leaves a torn one behind when it is killed. */
+/* Reads nats-server's index.db, which lists deleted messages.  A missing or damaged one is no
+ * error, since nats-server leaves a torn one behind when it is killed. */
 static int
 load_index(struct source *s, const char *folder, struct err *err)
 {
@@ -225,7 +226,8 @@ track_block(void *arg, const char *folder, const char *name, struct err *err)
 	return (0);
 }
 
-/* A missing or empty file is ignored, as in nats-server, where a kill can leave it empty. */
+/* Reads one of the stream's state files, and passes its contents to `take`.  A missing or empty
+ * file is ignored, as in nats-server, where a kill can leave it empty. */
 static int
 load_progress(struct source *s, const char *folder, const char *name,
     int (*take)(struct saved_progress *, struct str file, struct err *), struct err *err)
@@ -243,7 +245,8 @@ load_messages(struct source *s, const char *folder, struct err *err)
 	char path[PATH_MAX];
 	bool purged = false;
 
-	/* A purge that was interrupted counts once its new directory has a block. */
+	/* nats-server purges by replacing msgs with __new_msgs__.  If that was interrupted, the new
+	 * directory is used once it has a block file. */
 	if (import_each(import_path(path, folder, "__new_msgs__"), track_block, &purged, err) != 0)
 		return (-1);
 	if (!purged)
