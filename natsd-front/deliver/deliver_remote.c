@@ -1,5 +1,7 @@
 /*
- * Which other servers get a message, and how their members of a queue group rank.
+ * Which other servers get a message, and in which order their queue group members are preferred.
+ * The table shows whether a message from one kind of link is forwarded to another.  A hub here is
+ * an upstream server, of which this server is a leaf node.
  *
  *	from \ to	route	leaf node	hub	gateway
  *	this server	yes	yes		yes	yes
@@ -7,6 +9,10 @@
  *	leaf node	yes	others		others	yes
  *	hub		-	others		others	yes
  *	gateway		yes	yes		yes	-
+ *
+ *	-	not forwarded
+ *	others	forwarded, except to the connection or cluster that the message came from
+ *	_R_.	only responses to imported services, whose subjects have this prefix
  *
  * A queue group is served within the cluster if possible, else by a leaf node or hub, else through
  * the nearest gateway.  A message crosses a link once, with the names of the groups chosen for it.
@@ -47,8 +53,9 @@ delivery_sender(const struct delivery *d)
 /* ---- which links may get a message ---- */
 
 /*
- * Whether both links may lead to the same hub cluster.  An imported message must not go back there:
- * with imports on both sides, it would pass between leaf node and hub for ever.
+ * Whether both links may lead to the same hub (the upstream cluster of this leaf node).  An
+ * imported message must not go back there: with imports on both sides, it would pass between leaf
+ * node and hub for ever.
  */
 static bool
 may_be_same_hub(const struct server_link *a, const struct server_link *b)

@@ -154,8 +154,9 @@ lowest(const uint64_t *ranks, uint32_t n)
 }
 
 /*
- * Offers the job to the members, best rank first, until one takes it.  Ranks are computed once,
- * since other threads change what they depend on.  `tried` has already refused, or is NULL.
+ * Offers the job to the members, most preferred (lowest rank) first, until one takes it.  Ranks are
+ * computed once, since other threads change what they depend on.  `tried` has already refused, or
+ * is NULL.
  */
 static enum offer
 offer_by_rank(struct delivery *d, const struct group *g, const struct sub *tried)
@@ -270,9 +271,10 @@ queue_offer(struct delivery *d, const struct trie_result *r, const struct trie_q
 }
 
 /*
- * To avoid ranking every member, this assumes that all members in the cluster have the best rank,
- * and judges a large number of links by a sample.  In a search after a refusal, the ranks change
- * with each round, so all members count alike.
+ * Returns the best rank (order of preference) among the group's members in one account, and the
+ * total weight of the members with that rank.  To avoid ranking every member, this assumes that all
+ * members in the cluster have the best rank, and judges a large number of links by a sample.  In a
+ * search after a refusal, the ranks change with each round, so all members count alike.
  */
 struct queue_claim
 queue_claim_of(const struct delivery *d, const struct trie_result *r, const struct trie_queue *q)

@@ -25,11 +25,13 @@ struct search {
 	struct local_search so_far; /* the state that travels with the job between workers */
 	enum round round;
 	struct str queue;
-	const struct sub *refuser; /* the member that was tried just now; may be NULL */
+	/* The queue member that has just refused the job; may be NULL. */
+	const struct sub *refuser;
 	/* Links that were sent the job and refused it: an unaligned array of struct outlet. */
 	struct str refused;
 	uint16_t flags; /* LOCAL_* flags for the ring records that carry the job to other workers */
-	bool begun;		   /* the group has members here, so its rounds have run */
+	/* The search has found the group on this server, and has begun to try its members. */
+	bool begun;
 	bool passed_on; /* another worker continues the search, so the outcome is unknown here */
 };
 
@@ -56,7 +58,10 @@ enum place { PLACE_LOCAL, PLACE_ROUTE, PLACE_LEAF, PLACE_ROUTED_LEAF, PLACE_GATE
 
 enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* queued for another worker */ };
 
-/* queue_is_served - false if the message is not for this group: another server has served it, or a search is for another. */
+/*
+ * queue_is_served - whether this delivery must choose a member of the queue group `name`.  False:
+ * the sending server has not listed the group, or this is a retry for another group.
+ */
 bool queue_is_served(const struct delivery *, struct str name);
 
 /*
@@ -99,7 +104,10 @@ bool queue_search_unoffered(struct worker *, struct account *, const struct msg 
 
 /* ---- deliver_remote.c and trail.c: members on other servers ---- */
 
-/* remote_rank - the rank of a member on another server when the job is first offered. */
+/*
+ * remote_rank - how early a queue member on another server is tried in the first choice for a job:
+ * lower is earlier.  RANK_NEVER: it may not get the job.
+ */
 uint64_t remote_rank(const struct delivery *, const struct sub *);
 
 /*

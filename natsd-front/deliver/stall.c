@@ -9,7 +9,8 @@
 #include "natsd-front/conn/server_link.h"
 
 #define MESSAGE_NS (2 * NS_PER_MS)
-#define READ_NS (10 * NS_PER_MS) /* longest stall per WORKER_READ_BYTES published */
+/* Longest pause of a publisher for each WORKER_READ_BYTES that it sends to a slow receiver. */
+#define READ_NS (10 * NS_PER_MS)
 /*
  * How long after a link's pause (link/pause.h) it may still hold publishers, while their backlog
  * drains.
@@ -24,11 +25,9 @@ struct hold {
 	 */
 	struct handle receiver;
 	struct mono since;
-	uint64_t messages, bytes; /* sent to receivers whose backlog is above stall_gate */
-	/*
-	 * How much this hold has added to the publisher's conn->holds; 0: the publisher is not
-	 * paused yet.
-	 */
+	/* What the publisher has sent to slow receivers (backlog above stall_gate). */
+	uint64_t messages, bytes;
+	/* How often this record has paused the publisher (its share of conn->holds); 0: not yet. */
 	uint32_t pauses;
 	/*
 	 * The publisher is on this worker, and is to be paused at the end of the turn because of a
@@ -37,7 +36,7 @@ struct hold {
 	bool holds_itself;
 };
 
-/* Finds or adds the hold for this publisher.  NULL: no memory. */
+/* Finds or adds the record of this publisher's pause for slow receivers.  NULL: no memory. */
 static struct hold *
 hold_of(struct worker *w, struct local_source publisher)
 {
@@ -130,9 +129,10 @@ pause_unless_released(struct worker *w, struct hold *h)
 }
 
 /*
- * on_their_way (bytes in transit) must be accessed before near_gate (nearly full receivers).  The
- * receiving worker sets near_gate before it subtracts the bytes, so one of the two checks sees
- * them.
+ * Counts a client's bytes as in transit to worker `to`, and pauses the client if there are too many
+ * or a receiver there is nearly full.  on_their_way (bytes in transit) must be accessed before
+ * near_gate (nearly full receivers).  The receiving worker sets near_gate before it subtracts the
+ * bytes, so one of the two checks sees them.
  */
 void
 stall_count_out(const struct delivery *d, unsigned to, struct local_msg *head)
@@ -176,7 +176,10 @@ announce(struct worker *w, struct hold *h)
 		h->pauses = 1;
 }
 
-/* The slow receiver that causes the hold.  NULL: its backlog is below stall_gate, or it is gone. */
+/*
+ * The slow receiver for which the publisher is paused.  NULL: it is gone, or its backlog is below
+ * the threshold stall_gate.
+ */
 static const struct conn *
 gated_receiver(const struct worker *w, const struct hold *h)
 {
@@ -253,12 +256,10 @@ stall_count_in(struct worker *w, const struct local_msg *head)
 }
 
 /*
- * When the hold times out.  The time grows with the bytes sent, since a publisher on another worker
- * may get several reads through before it is paused.
- *
- * The time is halved during a large batch of output, to match nats-server.  That counts a batch as
- * pending until all of it is written, so a slow receiver must read twice as fast as publishers
- * send.
+ * When the pause of a publisher for a slow receiver times out.  The time grows with the bytes sent,
+ * since a publisher on another worker may get several reads through before it is paused.  It is
+ * halved while the receiver writes a large batch, to match nats-server, which counts a whole batch
+ * as pending until its last byte is written.
  */
 static struct mono
 deadline(const struct hold *h, const struct conn *receiver)

@@ -99,9 +99,10 @@ takes_headers(const struct sub *s)
 }
 
 /*
- * Ranks a member on a server that cannot continue a search (trail.h), such as nats-server.  Plain
- * subscribers there would get the message twice.  That is accepted only where nats-server would
- * have sent the job too, so that natsd loses no more jobs than it does.
+ * Ranks a queue member for a refused job, if the member's server cannot continue the search for a
+ * taker (trail.h), as nats-server cannot.  Plain subscribers there would get the message twice.
+ * That is accepted only where nats-server would have sent the job too, so that natsd loses no more
+ * jobs than it does.
  */
 static uint64_t
 rank_without_trail(const struct delivery *d, const struct trie_result *r, const struct sub *s)
@@ -133,7 +134,10 @@ trail_rank(const struct delivery *d, const struct trie_result *r, const struct s
 	return (d->search->round == ROUND_LAST && trail.p[at] == OPEN ? RANK(TIER_BACK, trail.n - at) : RANK_NEVER);
 }
 
-/* A closed connection keeps its subscriptions until the end of the turn. */
+/*
+ * Whether the subscription belongs to a closing connection of this worker.  Such a connection keeps
+ * its subscriptions until the end of the turn.
+ */
 static bool
 is_leaving(const struct worker *w, const struct sub *s)
 {
@@ -192,7 +196,7 @@ add_trail(const struct delivery *d, struct str trail, const struct server_link *
 	return (mark_stop(words, begin, stop_of(d, to), OPEN));
 }
 
-/* The same message with TRAIL_HEADER, in a new m->blob.  0; -1: no memory. */
+/* Marks the message as rerouted by adding TRAIL_HEADER, in a new m->blob.  0; -1: no memory. */
 static int
 add_header(struct worker *w, struct msg *m)
 {
@@ -291,7 +295,10 @@ send_back(struct delivery *d, const struct way_back *way, const struct server_li
 	return (taken);
 }
 
-/* The link of this outlet.  NULL: it has closed, or its server cannot continue a search. */
+/*
+ * The link to which the handle `outlet` refers.  NULL: it has closed, or its server cannot continue
+ * a search for a queue member.
+ */
 static const struct server_link *
 link_behind(const struct worker *w, struct outlet outlet)
 {
@@ -353,7 +360,10 @@ trail_take(struct delivery *d, const struct sub *outlet)
 
 /* ---- publishers that have turned echo off ---- */
 
-/* Identifies the publisher.  The hash is unkeyed, so that it is the same after a hand-over. */
+/*
+ * A number that identifies a publisher with echo off, so that it does not get its own job if
+ * another server returns the job.  The hash is unkeyed, so that it is the same after a hand-over.
+ */
 uint64_t
 trail_no_echo(const struct conn *c)
 {

@@ -18,8 +18,9 @@ put_text(struct buf *to, struct str text)
 }
 
 /*
- * The last field holds `headers` if there is a ticket, and otherwise `trail`.  That is compatible
- * with release 1.1.0, which forwards the field and ignores it if there is a ticket.
+ * Encodes the record of how a job returns to its sender.  `headers` and `trail` share the last
+ * field: it holds `headers` if the sender gave a return token (`ticket`).  That is compatible with
+ * release 1.1.0, which forwards the field and ignores it in that case.
  */
 int
 way_back_write(const struct way_back *way, struct buf *to)

@@ -17,24 +17,35 @@
 #include "common/base/buf.h"
 #include "natsd-front/base/slots.h"
 
-/* Prefix of a pseudo queue group on routes and gateways; msg_origin.way_back follows in base64. */
+/*
+ * Prefix of a fake queue group name that tells servers behind routes and gateways where to return a
+ * job that nobody takes.  A struct way_back follows in base64.
+ */
 #define WAY_BACK_MARK "$NATSD.WAY."
 /*
- * Prefix of a pseudo queue group on leaf connections; a ticket (leaf/ticket.h) follows in base64.
+ * Prefix of a fake queue group name on leaf connections.  The token with which the job can be
+ * returned (leaf/ticket.h) follows in base64.
  */
 #define WAY_TICKET_MARK "$NATSD.TICKET."
-/* Replaces WAY_TICKET_MARK when the job is returned to the server that issued the ticket. */
+/*
+ * Prefix of the fake queue group name that carries a job's return token back to the server that
+ * issued it; replaces WAY_TICKET_MARK.
+ */
 #define WAY_RETURN_MARK "$NATSD.RETURN."
 #define WAY_BACK_DEPTH_MAX 8u
 
 struct way_back {
-	struct str zone;      /* hash of the sender's cluster and our account (server_link.zone) */
 	/*
-	 * The server that has the leaf connection, in the form of a reply prefix
-	 * (base/reply_path.h).
+	 * Hash of the sender's cluster and our account.  The search for a queue member avoids links
+	 * with the same hash (server_link.zone), since they lead back to the sender.
+	 */
+	struct str zone;
+	/*
+	 * The server at which the job arrived over a leaf connection, written as a gateway reply
+	 * prefix (base/reply_path.h).
 	 */
 	struct str entry;
-	struct outlet outlet; /* the leaf connection on that server */
+	struct outlet outlet; /* the leaf connection on which the job arrived at server `entry` */
 	uint8_t depth; /* number of leaf connections over which the job can be returned in turn */
 	struct str subject;   /* as received, before any mapping */
 	/*
@@ -43,10 +54,11 @@ struct way_back {
 	 */
 	struct str groups;
 	struct str ticket;    /* the sender's token for a return (leaf/ticket.h); may be empty */
-	struct str trail;     /* only without a ticket: the list of visited servers, as received */
+	/* The servers that the job had visited on arrival; kept only if `ticket` is empty. */
+	struct str trail;
 	/*
-	 * Only with a ticket: message headers that a link has stripped.  The ticket is invalid
-	 * without them.
+	 * Message headers that a link has stripped.  Kept only with a return token (`ticket`),
+	 * which authenticates them and is invalid without them.
 	 */
 	struct str headers;
 };
