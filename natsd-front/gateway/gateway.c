@@ -184,7 +184,7 @@ begin_outbound(struct gateway *g, struct remote_cluster *r)
 	remote_start_tls(r, g->link.conn);
 }
 
-/* NULL: no memory. */
+/* Allocates a gateway with the configured ping and write timeouts.  NULL: no memory. */
 static struct gateway *
 allocate(struct gateways *all)
 {

@@ -78,15 +78,17 @@ struct gateway MEMBERS(
 	KEPT(struct server_link link, link)
 	DERIVED(LIST_ENTRY(gateway) entry)
 	DERIVED(struct gateways *all)
-	KEPT(struct remote_cluster *remote, gateway.cluster) /* NULL: inbound */
-	KEPT(struct name_list accounts, mode) /* struct gateway_account */
+	/* The cluster that we have dialled; NULL: an inbound connection. */
+	KEPT(struct remote_cluster *remote, gateway.cluster)
+	/* The state of each account on this connection (struct gateway_account). */
+	KEPT(struct name_list accounts, mode)
 	/*
 	 * Inbound: the JSON of the CONNECT, kept so that the login can be checked after a
 	 * hand-over.
 	 */
 	KEPT(struct buf connect, gateway.connect)
 	KEPT(bool registered, gateway.is_registered)
-	/* Accounts start in MODE_OPTIMISTIC on this connection. */
+	/* Accounts start in MODE_OPTIMISTIC here: all is sent until the other server refuses it. */
 	KEPT(bool optimistic, gateway.is_optimistic)
 	KEPT(char name[LINK_NAME_MAX], gateway.cluster) /* the other cluster's name */
 	KEPT(char id[ROUTE_ID_MAX], gateway.server_id) /* the other server's id */
@@ -96,12 +98,13 @@ struct gateway MEMBERS(
 struct recent_subs {
 	struct id_table by_account;
 	TAILQ_HEAD(, recent_sub) by_age;
-	struct mono all_until; /* all subscriptions count as new until then */
+	/* Until this time every subscription counts as recent; set after a hand-over. */
+	struct mono all_until;
 };
 
 struct gateways_own {
 	LIST_HEAD(, gateway) conns;
-	struct name_list remotes; /* struct remote_cluster */
+	struct name_list remotes; /* the other clusters (struct remote_cluster) */
 	struct recent_subs recent;
 	struct prefix_cache prefixes;
 };
@@ -113,8 +116,10 @@ struct gateways {
 	struct links *links;
 	struct interest_observer interest;
 	struct cluster_observer routes;
-	int64_t port;					       /* advertised to other servers */
-	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX]; /* advertised to other servers */
+	/* Our gateway port, as advertised to other servers. */
+	int64_t port;
+	/* Our gateway listener, as advertised to other servers. */
+	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX];
 	char reply_prefix[REPLY_PREFIX_BYTES + 1];
 };
 

@@ -32,8 +32,9 @@ gateways_unpack(struct gateways *all, const struct image_neighbour *record, stru
 }
 
 /*
- * After a hand-over it is unknown which subscriptions other clusters have yet to learn of.  So for
- * REPLY_PATH_MS every request gets the reply prefix that leads its reply back here.
+ * Resumes the gateways after a hand-over.  It is unknown then which subscriptions other clusters
+ * have yet to learn of.  So for REPLY_PATH_MS every request gets the reply prefix that leads its
+ * reply back here.
  */
 void
 gateways_serve(struct gateways *all)

@@ -6,7 +6,10 @@
 #include "natsd-front/gateway/gateway.h"
 #include "natsd-front/tls/tls.h"
 
-/* pinned_certs of the gateway block also applies to remotes that have their own tls block. */
+/*
+ * Closes the connection and returns false if its certificate is not among pinned_certs.
+ * pinned_certs of the gateway block also applies to remotes that have their own tls block.
+ */
 bool
 gateway_check_pins(struct gateway *g)
 {
@@ -118,7 +121,10 @@ is_name_taken(const struct gateways *all, struct str name)
 	return (str_eq(name, str_of(gateways_options(all)->server_name)));
 }
 
-/* False: the connection is closing. */
+/*
+ * Records the other server's id, name and capabilities from its INFO.  False: its name is a
+ * duplicate, and the connection is closing.
+ */
 static bool
 register_gateway(struct gateway *g, const struct link_info *info)
 {
@@ -160,7 +166,10 @@ open_inbound(struct gateway *g, const struct link_info *info)
 	gateway_each_account(g, offer_account);
 }
 
-/* Until the first PONG, the wait for INFO stands for the round-trip time. */
+/*
+ * Sends our CONNECT and INFO on a dialled connection, and starts using it.  Until the first PONG,
+ * the time that the other server's INFO took serves as the round-trip time.
+ */
 static void
 open_outbound(struct gateway *g)
 {

@@ -355,7 +355,10 @@ remote_clusters_inherit(struct gateways *all, struct str name, struct str urls)
 	return (r);
 }
 
-/* Routes get a head start, so that the queue members of our own cluster are known first. */
+/*
+ * Adds the configured clusters and starts dialling them; false: no memory.  If routes are
+ * configured, dialling is delayed, so that the queue members of our own cluster are known first.
+ */
 bool
 remote_clusters_configure(struct gateways *all)
 {

@@ -39,7 +39,7 @@ expire(struct recent_subs *recent, struct mono now)
 	}
 }
 
-/* NULL: no memory. */
+/* Finds or adds the record of the account's recent subscriptions.  NULL: no memory. */
 static struct recent_account *
 recent_of(struct recent_subs *recent, const struct account *a)
 {
@@ -75,8 +75,9 @@ reply_note_subscription(struct gateways *all, const struct interest_key *k)
 }
 
 /*
- * $JS.ACK subjects get no prefix: the acknowledgement may come back through an import, where
- * nats-server would not strip it.
+ * The prefix that routes a reply back to this server, if its subscription may be too new for other
+ * clusters to know; else empty.  $JS.ACK subjects get no prefix: the acknowledgement may come back
+ * through an import, where nats-server would not strip it.
  */
 struct str
 reply_prefix_for(struct gateways *all, const struct delivery *d)

@@ -87,7 +87,11 @@ take_refusal(struct gateway *g, struct gateway_account *ga, const struct link_su
 		}
 }
 
-/* An A- that nats-server 2.15.2 sends for an interest-only account changes nothing. */
+/*
+ * Handles A+ or A-, with which the other cluster accepts or refuses all messages of an account.
+ * Ignored once the account is sent only what was subscribed to; nats-server 2.15.2 may still send
+ * A- then.
+ */
 static void
 take_account_line(struct gateway *g, bool added, struct str name)
 {
@@ -154,7 +158,10 @@ take_subject_line(struct gateway *g, const struct link_sub *line)
 
 	if (ga == NULL || !subject_valid_sub(line->subject))
 		return;
-	/* A subscription implies A+, since the other server sends none for a queue subscription. */
+	/*
+	 * A subscription ends the refusal of the whole account (A-), since the other server sends
+	 * no A+ before a queue subscription.
+	 */
 	if (ga->declined && line->weight != 0)
 		take_account_line(g, true, line->account_name);
 	if (g->optimistic && ga->mode == MODE_OPTIMISTIC && line->queue.n == 0)
