@@ -56,7 +56,9 @@ steps(const struct worker *w)
 	return (w->crossings.len / sizeof(struct step));
 }
 
-/* Valid until the next push. */
+/*
+ * Entry `i` of the worker's stack of pending imports and queue groups; valid until the next push.
+ */
 static struct step *
 step_at(const struct worker *w, size_t i)
 {
@@ -223,7 +225,10 @@ stream_to_search(struct delivery *from, const struct import *im)
 	leg_end(&l);
 }
 
-/* Leaf nodes of the importer get one copy for their plain subscriptions and groups together. */
+/*
+ * Sends the message through a stream import to the importing account's leaf connections.  Each gets
+ * one copy, for its plain subscriptions and queue groups together.
+ */
 static void
 stream_to_links(struct delivery *from, const struct import *im)
 {
@@ -373,7 +378,10 @@ needs_mapping(const struct msg *m)
 	    !msg_trace_only(m->trace));
 }
 
-/* Delivers the message with a new reply subject, which lasts only if somebody takes it. */
+/*
+ * Delivers the message in the other account with a generated reply subject that leads back.  If
+ * nobody takes the message, releases that subject and returns false.
+ */
 static bool
 arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct str headers)
 {
@@ -403,8 +411,9 @@ arrive_mapped(struct leg *l, const struct hop *hop, struct reply *back, struct s
 }
 
 /*
- * Whether this is a JetStream request under another name, on a subject that somebody else chose: as
- * a reply subject, or as the deliver subject of a consumer.  It would run with the sender's rights.
+ * Whether an import turns the message into a JetStream request although its sender did not choose
+ * the subject, which is a reply subject or a consumer's deliver subject.  Whoever chose it could
+ * then make requests with the sender's rights.
  */
 static bool
 is_disguised_request(const struct delivery *from, const struct hop *hop, struct str to)
@@ -425,7 +434,10 @@ is_disguised_request(const struct delivery *from, const struct hop *hop, struct 
 	return (sent->reply.n == 0 || str_starts(sent->reply, STR("$JS.")));
 }
 
-/* JetStream reads the original reply subject of fast batches and of pulls. */
+/*
+ * Whether Nats-Request-Info must include the original reply subject.  JetStream needs it for fast
+ * batch publishes and for pull requests.
+ */
 static bool
 shows_reply(const struct msg *m)
 {
