@@ -98,7 +98,10 @@ leaf_greet(struct conn *c)
 	send_challenge(l, offer);
 }
 
-/* One INFO may precede CONNECT, and only its compression counts. */
+/*
+ * Handles the one INFO that a leaf node may send before CONNECT.  Only its compression mode is
+ * used.
+ */
 void
 leaf_on_peer_info(struct leaf *l, const struct link_info *info)
 {

@@ -30,8 +30,8 @@ valid_claims(struct worker *w, struct str name)
 	struct claimed *c = a == NULL ? NULL : claimed_of(&w->shared->accounts, a);
 
 	/*
-	 * The system account is exempt from these checks, since only the hub server may have its
-	 * JWT.
+	 * The system account is exempt from these checks, since only the upstream server may have
+	 * its JWT.
 	 */
 	if (c == NULL || a->id == ACCOUNT_SYSTEM ||
 	    (!claimed_expired(c) && claimed_operator(c, w->settings) != NULL))

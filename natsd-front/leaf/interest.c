@@ -46,8 +46,8 @@ leaf_account_of(struct leaf *l)
 
 /*
  * The sources of interest (INTEREST_BITs) that are announced on this connection.  A leaf node does
- * not announce its routes' interest to a hub, since each server of its cluster has its own
- * connection.
+ * not announce its routes' interest to its upstream server, since each server of its cluster has
+ * its own connection.
  */
 static unsigned
 visible_sources(const struct leaf *l, struct str subject)
@@ -140,8 +140,9 @@ static uint64_t
 visible_weight(struct leaf *l, const struct interest_key *key, const struct interest_counts *counts)
 {
 	/*
-	 * STR_NONE keeps the loop detection subject ($LDS) of one hub from being announced to
-	 * another here.  In a loop, that would close an older connection instead of this new one.
+	 * STR_NONE keeps the loop detection subject ($LDS) of one upstream server from being
+	 * announced to another here.  In a loop, that would close an older connection instead of
+	 * this new one.
 	 */
 	unsigned sources = visible_sources(l, STR_NONE);
 
@@ -162,8 +163,8 @@ announce_entry(void *l, const struct interest_key *key, const struct interest_co
 }
 
 /*
- * Announces $JS.API.> for leaf nodes that use the hub's JetStream through an empty
- * default_js_domain.  A hub cannot tell which ones do; the others ignore this subscription.
+ * Announces $JS.API.> for leaf nodes that use this server's JetStream through an empty
+ * default_js_domain.  We cannot tell which ones do; the others ignore this subscription.
  */
 static void
 offer_js_api(struct leaf *l)

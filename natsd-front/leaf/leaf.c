@@ -342,7 +342,10 @@ opened(struct conn *c)
 		link_deadline(c->link, conn_listener(c)->o.auth_timeout_ns);
 }
 
-/* The leaf node learns its new permissions by connecting again. */
+/*
+ * With the option leaf_reauth, closes the connection if its user's permissions have changed.  The
+ * leaf node learns the new ones by connecting again.
+ */
 static void
 check_user(struct conn *c)
 {
@@ -369,7 +372,10 @@ authenticated(struct conn *c)
 	check_user(c);
 }
 
-/* The settings or the account's JWT are new. */
+/*
+ * Checks the connection's user, account and limit again after the settings or the account's JWT
+ * have changed.
+ */
 static void
 reloaded(struct conn *c)
 {

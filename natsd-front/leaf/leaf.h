@@ -59,8 +59,8 @@ struct leaf_greeting {
 	struct leaf_connect connect; /* the CONNECT of an accepted connection */
 	struct str nonce, compression, domain;
 	/*
-	 * The hub answers CONNECT with an INFO; TLS is established with the hub, not just with a
-	 * proxy.
+	 * info_on_connect: the dialled server answers CONNECT with an INFO.  encrypted: TLS is
+	 * established with that server, not just with a proxy.
 	 */
 	bool info_on_connect, encrypted;
 	/*
@@ -74,12 +74,13 @@ struct leaf_greeting {
 /* State for tickets, the tokens with which the other server can return a job (ticket.h). */
 struct leaf_tickets MEMBERS(
 	KEPT(uint8_t key[32], ticket_key.key)
-	/* Keys of the fronts that this one has replaced, oldest first. */
+	/* Keys with which earlier fronts made tokens for returning jobs, oldest first. */
 	KEPT(struct former_key *former, ticket_key)
 	DERIVED(uint32_t nformer)
-	DERIVED(uint64_t first) /* `key` has sealed the serial numbers from `first` to `next` - 1 */
+	/* The tokens made with `key` have the serial numbers from `first` to `next` - 1. */
+	DERIVED(uint64_t first)
 	KEPT(uint64_t next, leaf.next_ticket)
-	/* One more than the highest serial number of a returned ticket. */
+	/* One more than the highest serial number among the tokens of returned jobs. */
 	KEPT(uint64_t redeemed_end, leaf.redeemed_end)
 	/*
 	 * Bitmap of the recent serial numbers that were returned, against replay; NULL: none yet.
@@ -104,8 +105,12 @@ struct leaf_post {
 /* The part of a leaf connection that only its own worker may access. */
 struct leaf_own MEMBERS(
 	KEPT(struct server_link link, link) /* must be first; other workers use leaf_peer() */
-	TRANSIENT(struct leaf_greeting *greeting) /* NULL once it is established */
-	KEPT(struct remote *remote, remote) /* NULL: it was accepted, or is closing */
+	/* State of the handshake; NULL once the connection is established. */
+	TRANSIENT(struct leaf_greeting *greeting)
+	/*
+	 * The configured remote that was dialled; NULL: the connection was accepted, or is closing.
+	 */
+	KEPT(struct remote *remote, remote)
 	DERIVED(enum leaf_phase phase)
 	KEPT(enum compression compression, leaf.compression)
 	KEPT(char *domain, leaf.domain) /* the other server's JetStream domain; NULL: none */
@@ -125,11 +130,15 @@ struct leaf_own MEMBERS(
 	DERIVED(struct claimed *claimed)
 	DERIVED(struct account_settings claimed_limits)
 
-	DERIVED(bool takes_short_tickets) /* the other server has announced natsd_short_tickets */
+	/* The other server accepts the short form of a job's return token (ticket.h). */
+	DERIVED(bool takes_short_tickets)
 	DERIVED(int64_t peer_line_max) /* longest line that the other server accepts; 0: unknown */
 	KEPT(struct leaf_tickets tickets, ticket_key)
 	DERIVED(uint64_t user_digest) /* hash of the permissions sent to an accepted leaf node */
-	DERIVED(uint64_t granted_digest) /* leaf_granted_digest() when the leaf node was admitted */
+	/*
+	 * Hash of the user's permissions at login, without restrictions added by an auth callout.
+	 */
+	DERIVED(uint64_t granted_digest)
 	/* Digest of the password hash or key that the leaf node's credentials matched. */
 	DERIVED(uint64_t proof_digest)
 );
@@ -139,7 +148,8 @@ struct leaf_own MEMBERS(
  * connection is established, its own worker takes that lock to change it.
  */
 struct leaf_public MEMBERS(
-	DERIVED(struct leaf_account *home) /* NULL unless it is established */
+	/* The leaf state of its account; NULL unless the connection is established. */
+	DERIVED(struct leaf_account *home)
 	KEPT(bool is_dialled, conn.listener)
 	/* The account's name on the other server; NULL: it has sent none. */
 	KEPT(char *remote_account, leaf.remote_account)
@@ -150,7 +160,8 @@ struct leaf MEMBERS(
 	/* Must be first: pointers to it are cast to this struct. */
 	KEPT(struct leaf_own unchecked_own, link)
 	KEPT(struct leaf_public unchecked_public, leaf.remote_account)
-	TRANSIENT(struct leaf_post unchecked_post) /* guarded by links_lock() */
+	/* Work queued by any worker; guarded by links_lock(). */
+	TRANSIENT(struct leaf_post unchecked_post)
 	DERIVED(LIST_ENTRY(leaf) in_account) /* entry in leaf_roster.leaves */
 	TRANSIENT(struct qsbr_head retire)
 	DERIVED(struct leaves *all)
@@ -200,12 +211,15 @@ struct leaf_roster { /* an account's established leaf connections; guarded by li
 struct leaf_account {
 	struct account *account;
 	struct leaf_roster unchecked_roster;
-	/* Number of its connections on which the other server is the hub. */
+	/*
+	 * Number of the account's leaf connections on which the other server is upstream (the hub).
+	 */
 	_Atomic unsigned spokes;
 	/* Bytes that all its connections keep about jobs that may be returned (notes.h). */
 	_Atomic size_t noted;
 	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
-	struct leaf_mappings unchecked_mapped[]; /* by worker */
+	/* For each worker, the source subjects of the account's mappings that it has announced. */
+	struct leaf_mappings unchecked_mapped[];
 };
 
 #define leaf_roster(home) OWNED(owner_has_lock(), (home)->unchecked_roster)
@@ -216,9 +230,12 @@ struct remote {
 	struct dial dial; /* must be first: pointers to it are cast to this struct */
 	struct leaves *all;
 	const struct leaf_remote *config; /* points into ROUTE_WORKER's settings */
-	struct leaf *leaf;		  /* NULL: it is being dialled */
-	struct tls_context *tls, *proxy_tls; /* made when first needed */
-	struct buf discovered;		     /* host:port, one per line */
+	/* The connection to this remote; NULL: it is being dialled. */
+	struct leaf *leaf;
+	/* TLS contexts for the remote server and its proxy; NULL until first needed. */
+	struct tls_context *tls, *proxy_tls;
+	/* Addresses that the remote server has advertised: host:port, one per line. */
+	struct buf discovered;
 	uint32_t turn; /* position in the rotation of configured and discovered URLs */
 	int64_t failures, penalty_s;
 	struct mono failing_since;
@@ -243,7 +260,8 @@ struct learned_limit {
 };
 
 struct leaves_control { /* the state that only ROUTE_WORKER may access */
-	struct id_table remotes; /* by their index in the configuration, plus one */
+	/* Each struct remote, keyed by its index in the configuration plus one. */
+	struct id_table remotes;
 	struct tls_context *default_tls;
 	bool stopped;
 };
@@ -286,7 +304,10 @@ leaf_is_spoke(const struct leaf *l)
 	return (leaf_peer(l)->source == INTEREST_HUB);
 }
 
-/* An accepted leaf node may call itself a hub, but stays bound by the permissions of its user. */
+/*
+ * Whether the other server is upstream (the hub) and we have dialled it.  An accepted leaf node may
+ * call itself a hub, but stays bound by the permissions of its user.
+ */
 static inline bool
 leaf_trusts_hub(const struct leaf *l)
 {
@@ -440,7 +461,8 @@ enum keeping leaf_transport_keeping(const struct leaf *);
 bool leaf_permit_accepted(struct leaf *);
 bool leaf_permit_dialled(struct leaf *, const struct link_info *);
 /*
- * leaf_update_permissions - applies new permissions that the hub has sent on an established connection.
+ * leaf_update_permissions - applies new permissions that the dialled server has sent on an
+ * established connection.
  */
 void leaf_update_permissions(struct leaf *, const struct link_info *);
 /*

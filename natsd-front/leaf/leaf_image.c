@@ -130,8 +130,9 @@ greet_accepted(struct leaf *l, const struct image_leaf *r)
 }
 
 /*
- * Applies the hub's saved INFO (r->statement), which is empty if the hub lacks info_on_connect.
- * False: it cannot be parsed, or the connection is closing.
+ * Applies the dialled server's INFO, saved for the hand-over in r->statement; that is empty if the
+ * server does not answer CONNECT with an INFO.  False: it cannot be parsed, or the connection is
+ * closing.
  */
 static bool
 greet_dialled(struct leaf *l, const struct image_leaf *r)

@@ -121,7 +121,10 @@ server_changed(void *ctx, const struct cluster_server *s, bool joined)
 	links_unlock(all->links);
 }
 
-/* Reconnects the dialled connections, since hubs learn our cluster's name only from CONNECT. */
+/*
+ * Reconnects the dialled connections, since the dialled servers learn our cluster's name only from
+ * CONNECT.
+ */
 static void
 cluster_renamed(void *ctx)
 {

@@ -23,7 +23,8 @@ struct notes { /* a zeroed struct is empty and ready for use */
 	struct buf bytes;
 	uint64_t first; /* position of the first byte of `bytes` among all bytes ever added */
 	size_t old_bytes;	/* size of the old generation, at the start of `bytes` */
-	struct mono closed;	/* when the old generation was closed; later jobs do not use it */
+	/* When the older of the two generations of notes stopped being used for new jobs. */
+	struct mono closed;
 	struct id_table young;	/* index of the young generation: hash of a text -> offset + 1 */
 };
 

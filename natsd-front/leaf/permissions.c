@@ -1,7 +1,8 @@
 /*
  * What may cross a leaf connection.  The accepting side tells the other the permissions of its
  * user, and both enforce them, together with the remote's deny lists and the block on JetStream
- * subjects (enum js_fence).
+ * subjects (enum js_fence).  The table shows which of the user's permission lists limits each
+ * direction, on the side that accepted the connection and on the side that dialled it.
  *
  *			sends					receives
  *	accepted	subscribe list, less deny_imports	publish list
@@ -162,8 +163,9 @@ maps_js_api(const struct access_account *account)
 }
 
 /*
- * Whether this server keeps MQTT's state in its own JetStream domain rather than the hub's.  Always
- * false on a hub, which does not know whether its leaf nodes use its MQTT streams.
+ * Whether this leaf node keeps MQTT's state in its own JetStream domain rather than in that of its
+ * upstream server.  Always false on the upstream side, which does not know whether its leaf nodes
+ * use its MQTT streams.
  */
 static bool
 has_own_mqtt_state(const struct leaf *l, struct str domain)
@@ -389,7 +391,7 @@ leaf_may_announce(const struct leaf *l, const struct permit *receive, struct str
 
 /*
  * Whether the other server may send us this subject.  Only the leaf node's side blocks incoming
- * JetStream subjects; a hub accepts the requests that a leaf node chooses to send.
+ * JetStream subjects; the upstream server accepts the requests that a leaf node chooses to send.
  */
 bool
 leaf_may_receive(struct leaf *l, struct str on_wire)

@@ -12,7 +12,8 @@
  */
 #define SUBS_BYTES_MAX ((size_t)128 << 20)
 
-struct posted_sub { /* followed by subject and queue; not aligned */
+/* A queued subscription to announce.  Its subject and queue name follow it; it is not aligned. */
+struct posted_sub {
 	uint32_t weight, subject_n, queue_n;
 };
 
@@ -75,7 +76,10 @@ leaf_post_urls(struct leaf *l, const struct worker *by)
 
 /* ---- on the connection's own worker ---- */
 
-/* Removes and returns the queued work.  `verdict` stays set, since leaf_has_left() tests it. */
+/*
+ * Removes and returns the work queued for the connection.  A request to close it (`verdict`) stays
+ * set, so that other workers still see it as closing.
+ */
 static struct leaf_post
 take(struct leaf *l)
 {
@@ -113,8 +117,8 @@ obey(struct leaf *l, const struct leaf_post *post)
 }
 
 /*
- * Handles each connection at most once per call, so that other workers cannot keep this one busy by
- * queueing more work.
+ * Does the work queued for this worker's leaf connections.  Handles each connection at most once
+ * per call, so that other workers cannot keep this one busy by queueing more work.
  */
 void
 leaf_post_collect(void *leaves, struct worker *w)

@@ -51,8 +51,8 @@ is_ip(const char *host)
 }
 
 /*
- * Parses a "host:port" from the hub.  Spaces and control characters are refused, since the host
- * goes into HTTP requests.
+ * Parses a "host:port" that the remote server has advertised.  Spaces and control characters are
+ * refused, since the host goes into HTTP requests.
  */
 static bool
 read_address(struct str text, struct server_url *to)
@@ -64,7 +64,8 @@ read_address(struct str text, struct server_url *to)
 	    address_number(digits, &port, NULL) != 0 || host.n == 0 || port < 1 || port > UINT16_MAX)
 		return (false);
 	if (strncasecmp(host.p, "fe80:", strlen("fe80:")) == 0)
-		host = str_cut(&host, '%'); /* drop the hub's IPv6 zone; keep our configured one */
+		/* Drop the advertised IPv6 zone; keep our configured one. */
+		host = str_cut(&host, '%');
 	else
 		memset(to->zone, 0, sizeof(to->zone));
 	str_terminate(to->host, sizeof(to->host), host);
@@ -173,7 +174,7 @@ reconnect_ms(const struct remote *r)
 
 /*
  * Tells natsd-js whether the remote is connected.  With jetstream_cluster_migrate, a server that is
- * cut off from its hub gives up leading the account's streams and consumers.
+ * cut off from its upstream server gives up leading the account's streams and consumers.
  */
 static void
 tell_jetstream(const struct remote *r, uint32_t what)
@@ -218,7 +219,10 @@ has_account(struct remote *r)
 	return (!r->awaits_account);
 }
 
-/* A credentials file is read for each attempt, since it may have been renewed. */
+/*
+ * Whether the credentials for the next attempt are ready.  If not, asks for the credentials file,
+ * which is read for each attempt since it may have been renewed.
+ */
 static bool
 has_credentials(struct remote *r)
 {
@@ -357,8 +361,8 @@ remote_pack(const struct remote *r, struct image_out *out)
 
 /*
  * Restores the address of a handed-over connection.  False: this remote could not have dialled that
- * address, or verified that TLS name.  The address need not be in r->discovered, since a hub may
- * stop advertising one that is in use.
+ * address, or verified that TLS name.  The address need not be in r->discovered, since the remote
+ * server may stop advertising one that is in use.
  */
 static bool
 take_address(struct remote *r, struct str address, const struct tls *tls)

@@ -11,7 +11,8 @@
 #define HEAD_BYTES 4u
 #define SERIAL_MASK UINT64_C(0xffffff)
 #define TAG_BYTES 12u
-#define SHORT_BYTES 30u /* tickets up to this size (40 in base64) are not worth shortening */
+/* A job's return token of up to this many bytes (40 in base64) is not worth shortening. */
+#define SHORT_BYTES 30u
 #define PACKED_PREFIX_BYTES ((size_t)2 * REPLY_HASH_BYTES)
 #define FORMER_HEAD_BYTES 9u
 #define FORMER_TAG_BYTES crypto_aead_chacha20poly1305_ABYTES
@@ -20,8 +21,8 @@
 #define BLOCK_END "\r\n\r\n"
 
 /*
- * The strings that a ticket can hold.  A varint has a presence bit for each, so the rare ones come
- * last to keep it short.
+ * The strings that a job's return token can hold.  A varint has a presence bit for each, so the
+ * rare ones come last to keep it short.
  */
 enum text { TEXT_SUBJECT, TEXT_REPLY, TEXT_WORDS, TEXT_CLUSTER, TEXT_WAY_BACK, TEXT_HEADERS, TEXTS };
 enum { IS_NOTED = 1, HAS_ACCOUNT = 2, HAS_REQUESTER = 4, FIRST_TEXT = 8, SHOWS_DENIED = FIRST_TEXT << TEXTS };
@@ -29,7 +30,11 @@ enum { FORMER_IMPORTED = 1, FORMER_SHOWS_DENIED = 2 };
 
 struct hidden {
 	uint64_t account, requester;
-	uint64_t cut; /* leading bytes of the sent subject that TEXT_SUBJECT replaces on a return */
+	/*
+	 * Length of the prefix that an import gave the subject.  When the job returns,
+	 * texts[TEXT_SUBJECT] replaces these bytes.
+	 */
+	uint64_t cut;
 	bool shows_denied;
 	struct str texts[TEXTS];
 };
@@ -66,8 +71,9 @@ find(struct str s, struct str text)
 }
 
 /*
- * Malformed headers and a trace's hop header would not come back unchanged: a server that sets a
- * header repairs the former and replaces the latter.
+ * Whether other servers would return these headers unchanged with a job.  Malformed headers and a
+ * trace's hop header would not come back unchanged: a server that sets a header repairs the former
+ * and replaces the latter.
  */
 bool
 seal_can_carry(struct str headers)
@@ -123,8 +129,8 @@ apply_cipher(struct seal_key k, uint8_t *bytes, size_t n)
 }
 
 /*
- * Computes the authentication tag over `front`, the ticket without its tag, and the message `c`.
- * The caller has removed from `c` whatever other servers may change.
+ * Computes the authentication tag over `front`, the job's return token without its tag, and the
+ * message `c`.  The caller has removed from `c` whatever other servers may change.
  */
 static void
 make_tag(struct seal_key k, struct str front, const struct seal_carrier *c,
@@ -234,8 +240,8 @@ write_parts(struct wr *out, unsigned present, const struct hidden *h)
 }
 
 /*
- * Appends the parts in `h` to the ticket's head in `out`.  If they are long, they are stored
- * locally (notes.h) and only their position is appended.  False: they fit in neither place.
+ * Appends the job's data in `h` to its return token in `out`.  Long data is stored on this server
+ * (notes.h), and only its position is appended.  False: it fits in neither place.
  */
 static bool
 write_hidden(struct wr *out, const struct hidden *h, struct seal_space space)
@@ -320,7 +326,7 @@ read_parts(struct rd in, uint64_t present, const struct notes *notes, struct hid
 	for (unsigned i = 0; i < TEXTS; i++)
 		if ((present & bit_of(i)) != 0)
 			h->texts[i] = rd_bytes(&in, rd_uvarint(&in));
-	(void)rd_bytes(&in, rd_left(&in)); /* skip the notes of other tickets that follow */
+	(void)rd_bytes(&in, rd_left(&in)); /* skip the stored data of other jobs that follows */
 	return (rd_end(&in) == 0 && h->account <= UINT32_MAX && h->requester <= UINT32_MAX);
 }
 
@@ -340,8 +346,9 @@ unpack_prefix(struct str text, char out[REPLY_PREFIX_BYTES])
 }
 
 /*
- * Rebuilds the original job from the ticket's parts and the returned message.  Strings are copied
- * to `texts`, since issuing another ticket may reallocate the memory in `h`.  False: no memory.
+ * Rebuilds the original job from the returned message and the data of its return token, `h`.
+ * Strings are copied to `texts`, since issuing another token may reallocate the memory in `h`.
+ * False: no memory.
  */
 static bool
 make_job(const struct hidden *h, const struct seal_carrier *c, struct buf *texts, struct seal_job *job)

@@ -40,25 +40,41 @@ struct seal_job { /* a job as it was before any stream import */
 	bool shows_denied;
 	struct str subject, reply, headers;
 	struct str words; /* the queue group list as sent, including $NATSD.* pseudo groups */
-	struct str cluster, way_back; /* copied from the job's msg_origin */
+	/*
+	 * From the job's msg_origin: the leaf cluster that it came from, and how to return it there
+	 * (deliver/way_back.h).
+	 */
+	struct str cluster, way_back;
 };
 
 struct seal_carrier { /* the message on the wire, in either direction */
 	struct str subject, reply, payload;
-	struct str headers; /* when sending: the job's headers, or empty if the ticket holds them */
+	/* When sending: the job's headers, or empty if its return token holds them. */
+	struct str headers;
 	struct str group; /* only in a returned message: its queue group */
 };
 
 struct seal_key {
-	const uint8_t *key; /* [SEAL_KEY_BYTES] */
-	uint64_t serial;    /* the nonce; must never be used for two tickets under one key */
+	const uint8_t *key; /* the secret key, SEAL_KEY_BYTES long */
+	uint64_t serial;    /* the nonce; must never be used for two tokens under one key */
 };
 
-struct seal_space { /* size limits for a ticket, and for the parts of it that are stored locally */
+/*
+ * Size limits for a job's return token, and for the job's data that is stored on this server
+ * instead of in the token.
+ */
+struct seal_space {
 	struct notes *notes;
-	size_t ticket_max;  /* bytes */
-	size_t sparing_max; /* `most` for notes_add() if the parts would also fit into the ticket */
-	size_t notes_max;   /* `most` for notes_add() if the parts do not fit into the ticket */
+	size_t ticket_max;  /* most bytes of the token */
+	/*
+	 * Most bytes in the current generation of `notes` when data is stored there only to shorten
+	 * a token.
+	 */
+	size_t sparing_max;
+	/*
+	 * Most bytes in the current generation of `notes` when the data does not fit into a token.
+	 */
+	size_t notes_max;
 };
 
 /*
@@ -68,22 +84,22 @@ struct seal_space { /* size limits for a ticket, and for the parts of it that ar
 bool seal_can_carry(struct str headers);
 
 /*
- * seal_write - encodes the job's ticket, replacing the content of `ticket`.  0; -1: it exceeds the
- * limits in seal_space, or no memory.
+ * seal_write - encodes the job's return token, replacing the content of `ticket`.  0; -1: it
+ * exceeds the limits in seal_space, or no memory.
  */
 int seal_write(struct seal_key, uint8_t depth, const struct seal_job *, const struct seal_carrier *,
     struct seal_space, struct buf *ticket);
 
 /*
- * seal_serial - the ticket's full serial number: the highest one below `end` with the 24 low bits
- * that the ticket holds.  UINT64_MAX: there is none.
+ * seal_serial - the full serial number of a job's return token, which holds only the low 24 bits:
+ * the highest number below `end` with those bits.  UINT64_MAX: there is none.
  */
 uint64_t seal_serial(struct str ticket, uint64_t end);
 
 /*
- * seal_open - verifies a returned ticket and rebuilds the job, whose strings point into the message
- * and into `plain`, two initially empty buffers.  False: the ticket was not made for this message,
- * its locally stored part has expired, or there is no memory.
+ * seal_open - verifies the token of a returned job and rebuilds the job, whose strings point into
+ * the message and into `plain`, two initially empty buffers.  False: the token was not made for
+ * this message, its locally stored part has expired, or there is no memory.
  */
 bool seal_open(struct seal_key, struct str ticket, const struct seal_carrier *, const struct notes *,
     struct buf plain[2], struct seal_job *);

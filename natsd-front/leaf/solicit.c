@@ -1,4 +1,4 @@
-/* The handshake of a dialled connection, from the hub's first INFO on. */
+/* The handshake of a dialled leaf connection, from the other server's first INFO on. */
 #include "config.h"
 
 #include "common/crypto/nkey.h"
@@ -9,12 +9,18 @@
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/leaf/leaf.h"
 
-/* Time for the hub to accept our CONNECT.  It may have to ask a resolver or an auth callout. */
+/*
+ * Time for the dialled server to accept our CONNECT.  It may have to ask a resolver or an auth
+ * callout.
+ */
 #define ADMISSION_NS (10 * NS_PER_S)
 
 /* ---- the end of the handshake ---- */
 
-/* Whether the hub's cluster is also connected as a leaf node of ours, in the same account. */
+/*
+ * Whether the upstream server's cluster is also connected as a leaf node of ours, in the same
+ * account.
+ */
 static bool
 closes_a_loop(struct leaf *l)
 {
@@ -162,7 +168,10 @@ leaf_answer_first_info(struct leaf *l)
 	leaf_own(l)->phase = LEAF_COMPRESSED_INFO;
 }
 
-/* A hub that has asked for TLS once never gets a login without it. */
+/*
+ * Whether TLS must be started now, after the dialled server's INFO.  Once a remote has asked for
+ * TLS, later connections never send it a login without TLS.
+ */
 static bool
 needs_tls(struct leaf *l, const struct link_info *info)
 {
@@ -207,7 +216,10 @@ on_first_info(struct leaf *l, const struct link_info *info)
 	}
 }
 
-/* Addresses from an INFO that precedes TLS are not believed. */
+/*
+ * Handles an INFO from the server that we have dialled, according to the phase of the handshake.
+ * Addresses in an INFO that precedes TLS are not trusted.
+ */
 void
 leaf_on_hub_info(struct leaf *l, const struct link_info *info)
 {

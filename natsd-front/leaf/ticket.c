@@ -14,13 +14,15 @@
 #include "natsd-front/leaf/seal.h"
 
 /*
- * Size of the replay window: a ticket is refused once a ticket whose serial number is at least this
- * much higher has been returned.
+ * Size of the replay window: a job's return token is refused once a token whose serial number is at
+ * least this much higher has come back.
  */
 #define WINDOW ((uint64_t)1 << 18)
-#define LINE_PART 4		   /* a ticket may take 1/LINE_PART of the longest allowed line */
+/* A job's return token may take 1/LINE_PART of the longest allowed line. */
+#define LINE_PART 4
 /*
- * Per connection and generation, most bytes stored locally (notes.h) only to make tickets shorter.
+ * Most bytes of job data that a connection stores in one generation of notes.h only to make the
+ * jobs' return tokens shorter.
  */
 #define SPARING_NOTES_BYTES ((size_t)4 << 20)
 #define FORMER_KEYS_MAX 16u
@@ -30,7 +32,7 @@
 
 struct former_key {
 	uint8_t key[SEAL_KEY_BYTES];
-	uint64_t end; /* one more than the last serial number sealed with this key */
+	uint64_t end; /* one more than the serial number of the last token made with this key */
 	struct mono until;
 };
 
@@ -41,8 +43,8 @@ noted(const struct leaf *l)
 }
 
 /*
- * Updates the account's total after the connection's notes have changed from `before` bytes.  If
- * they have shrunk, the unsigned addition wraps and so subtracts.
+ * Updates the account's total of data stored about returnable jobs, after this connection's part
+ * has changed from `before` bytes.  If it has shrunk, the unsigned addition wraps and so subtracts.
  */
 static void
 count_notes(const struct leaf *l, size_t before)
@@ -97,8 +99,8 @@ payload_of(const struct msg *m)
 
 /*
  * Empties the account name in the Nats-Request-Info header, if there is one; *headers then points
- * into `room`.  Tickets authenticate the headers in this form, since other servers overwrite the
- * name with their own.  False: no memory.
+ * into `room`.  A job's return token authenticates the headers in this form, since other servers
+ * overwrite the name with their own.  False: no memory.
  */
 static bool
 blank_requester(struct str *headers, struct buf *room)
@@ -156,9 +158,9 @@ job_of(const struct delivery *d, struct str reply)
 }
 
 /*
- * Whether a returned message will bring the job's headers back, so that the ticket need not hold
- * them.  Saves the account of Nats-Request-Info in job->requester, since other servers overwrite
- * it.
+ * Whether a returned message will bring the job's headers back, so that its return token need not
+ * hold them.  Saves the account of Nats-Request-Info in job->requester, since other servers
+ * overwrite it.
  */
 static bool
 shows_headers(const struct leaf *l, struct seal_job *job)
@@ -175,8 +177,8 @@ shows_headers(const struct leaf *l, struct seal_job *job)
 }
 
 /*
- * The limit for notes_add() on this connection that keeps the total of all the account's
- * connections within `most` bytes.
+ * The size to which the current generation of this connection's stored job data (notes.h) may grow,
+ * so that all the account's connections together stay within `most` bytes.
  */
 static size_t
 young_max(const struct leaf *l, size_t most)
@@ -187,8 +189,8 @@ young_max(const struct leaf *l, size_t most)
 }
 
 /*
- * The size limits for the next ticket.  One message can store data (notes.h) on every leaf
- * connection of the account, so they share one budget of max_pending bytes.
+ * The size limits for the next job's return token.  One message can store data (notes.h) on every
+ * leaf connection of the account, so they share one budget of max_pending bytes.
  */
 static struct seal_space
 space_of(struct leaf *l)
@@ -200,8 +202,9 @@ space_of(struct leaf *l)
 }
 
 /*
- * Encodes the job's ticket.  The reply subject is taken from before any stream import, which drops
- * its gateway prefix.  Apart from that, such an import changes only the subject.
+ * Encodes the token with which the other server can return the job; false: too large, or no memory.
+ * The reply subject is taken from before any stream import, since the import drops its gateway
+ * prefix.
  */
 static bool
 write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
@@ -221,8 +224,8 @@ write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf
 }
 
 /*
- * Writes the ticket, and reserves one serial number for each listed queue group, so that the job
- * can be returned once per group.
+ * Writes the job's return token, and reserves one serial number for each listed queue group, so
+ * that the job can be returned once per group.
  */
 static bool
 seal(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
@@ -289,7 +292,7 @@ ticket_note_way_back(struct leaf *l, struct link_msg *m)
 
 /* ---- taking back a returned job ---- */
 
-/* The key that sealed the ticket with this serial number.  NULL: the key has expired. */
+/* The key that made the job's return token with this serial number.  NULL: the key has expired. */
 static const uint8_t *
 key_for(const struct leaf *l, uint64_t serial)
 {
@@ -308,8 +311,8 @@ fits_a_line(struct str s)
 }
 
 /*
- * Validates a job from a ticket that an earlier front issued, since that front may have been
- * compromised.
+ * Validates a returned job with a token that an earlier front issued, since that front may have
+ * been compromised.
  */
 static bool
 is_well_formed(const struct leaf *l, const struct seal_job *c)
@@ -319,7 +322,10 @@ is_well_formed(const struct leaf *l, const struct seal_job *c)
 	    fits_a_line(c->words));
 }
 
-/* False: the key has expired, or no ticket with this serial number was issued. */
+/*
+ * Finds the key for a job's return token by its serial number.  False: the key has expired, or no
+ * such token was issued.
+ */
 static bool
 find_key(const struct leaf *l, uint64_t serial, struct seal_key *k)
 {
@@ -360,8 +366,8 @@ unseal(const struct leaf *l, const struct link_msg *m, struct opening *o, struct
 }
 
 /*
- * Marks the serial number as returned.  False: it was returned before, is too old to tell, or there
- * is no memory.
+ * Marks the serial number of a job's token as returned.  False: it was returned before, is too old
+ * to tell, or there is no memory.
  */
 static bool
 use_serial(struct leaf_tickets *t, uint64_t serial)

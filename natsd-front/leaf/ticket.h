@@ -24,19 +24,23 @@
 #include "natsd-front/leaf/leaf.h"
 
 /*
- * ticket_begin - generates the key, when the connection is established.
- * ticket_end - frees the ticket state of a closed connection; safe without ticket_begin().
+ * ticket_begin - generates the key for jobs' return tokens, when the connection is established.
+ * ticket_end - frees the token state of a closed connection; safe without ticket_begin().
  */
 void ticket_begin(struct leaf *);
 void ticket_end(struct leaf *);
 
-/* ticket_age - call on each PONG: expires the data stored for old tickets (notes.h). */
+/*
+ * ticket_age - call on each PONG: expires old data that was stored in case jobs are returned
+ * (notes.h).
+ */
 void ticket_age(struct leaf *);
 
 /*
  * ticket_issue - makes the token with which the other server can return this job.  *ticket is valid
  * until the next call, and empty if none is needed.  False: one is needed, but the job has crossed
- * too many leaf connections, its data fits neither the ticket nor the notes, or there is no memory.
+ * too many leaf connections, its data fits neither the token nor the local store (notes.h), or
+ * there is no memory.
  */
 bool ticket_issue(struct leaf *, const struct delivery *, struct str *ticket);
 
@@ -53,8 +57,8 @@ void ticket_note_way_back(struct leaf *, struct link_msg *);
 bool ticket_redeem(struct leaf *, struct link_msg *);
 
 /*
- * Saving and restoring the ticket state in a hand-over.  Call the unpack functions after
- * ticket_begin(); they return 0, or -1 with the reason in err.
+ * Saving and restoring the state of jobs' return tokens in a hand-over.  Call the unpack functions
+ * after ticket_begin(); they return 0, or -1 with the reason in err.
  */
 struct str ticket_redeemed(const struct leaf *);
 void ticket_pack(const struct leaf *, struct image_out *);

@@ -27,8 +27,8 @@ require_established(struct leaf *l)
 }
 
 /*
- * Closes the connection for a permission violation, unless the other server is the hub.  A leaf
- * node was sent its permissions, but a hub does not know the leaf node's.
+ * Closes the connection for a permission violation, unless the other server is upstream (the hub).
+ * A leaf node was sent its permissions, but a hub does not know the leaf node's.
  */
 static void
 violation(struct leaf *l, const char *action, struct str subject)
@@ -269,7 +269,10 @@ is_denied_content(const struct leaf *l, struct str content)
 	    !permit_cache_publish(leaf_worker(l)->permits, leaf_public(l)->receive, content));
 }
 
-/* A consumer's delivery carries its stream subject behind an '@' in the reply subject. */
+/*
+ * Whether the message is a consumer's delivery whose stream subject is invalid, or one that the
+ * other server may not publish to.  That subject follows an '@' in the reply subject.
+ */
 static bool
 shows_denied_subject(struct leaf *l, struct str reply)
 {
@@ -290,7 +293,10 @@ reason_to_discard(const struct leaf *l, const struct msg *m, struct str words)
 	if (leaf_conn(l)->account->id != ACCOUNT_SYSTEM &&
 	    str_starts(link_filter_subject(m->subject), STR("$NRG.")))
 		return (DISCARD_FOREIGN_RAFT);
-	/* The response would be a JetStream request with the responder's permissions. */
+	/*
+	 * Refuse a reply subject in the JetStream API: the response would be a request with the
+	 * responder's permissions.
+	 */
 	if (reserved_js_request(link_filter_subject(m->reply)).n != 0)
 		return (DISCARD_RESERVED_REPLY);
 	return (is_denied_content(l, link_filter_content(m)) ? DISCARD_LINK_DENIED : DISCARD_REASONS);
@@ -341,7 +347,8 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 static const struct link_form plain = { .verb = "LMSG" };
 
 /*
- * Finds a dialled connection of account `a` to the same hub cluster or server as `l`.  NULL: none.
+ * Finds a dialled connection of account `a` to the same upstream cluster or server as `l`.  NULL:
+ * none.
  */
 static const struct leaf *
 link_to_same_hub(const struct leaf *l, const struct account *a)
@@ -361,8 +368,8 @@ link_to_same_hub(const struct leaf *l, const struct account *a)
 }
 
 /*
- * The hub's name for the account in the Nats-Request-Info header.  NULL: unknown, or the same as
- * ours.
+ * The upstream server's name for the account in the Nats-Request-Info header.  NULL: unknown, or
+ * the same as ours.
  */
 static const char *
 requester_at_hub(const struct leaf *l, const struct msg *m)
@@ -526,8 +533,8 @@ leaf_write_msg(struct delivery *d, struct sub *outlet)
 		form.large = true;
 	}
 	/*
-	 * A job in search of another queue member is not sent without a ticket that it needs
-	 * (ticket.h), since it could then loop between servers.
+	 * A rerouted job is not sent if it needs a return token (ticket.h) and none can be made,
+	 * since it could then loop between servers.
 	 */
 	if (d->queues.n != 0 && !ticket_issue(l, d, &form.ticket) && d->search != NULL)
 		return (-1);

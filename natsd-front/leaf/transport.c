@@ -1,4 +1,6 @@
-/* The steps of a dialled connection before the hub's INFO: HTTP proxy, TLS, WebSocket upgrade. */
+/*
+ * The steps of a dialled leaf connection before the first INFO: HTTP proxy, TLS, WebSocket upgrade.
+ */
 #include "config.h"
 
 #include "common/text/base64.h"
@@ -124,8 +126,8 @@ leaf_transport_begin(struct leaf *l)
 /* ---- TLS ---- */
 
 /*
- * The TLS context and options for the hub or the proxy.  If the context is NULL, `e` has the
- * reason.
+ * The TLS context and options for the remote server or the proxy.  If the context is NULL, `e` has
+ * the reason.
  */
 static struct tls_terms
 terms_of(struct remote *r, bool to_proxy, struct err *e)
@@ -162,7 +164,10 @@ leaf_start_tls(struct leaf *l, enum leaf_phase phase)
 		opening_start_tls(leaf_conn(l), terms.context, terms.options, to_proxy ? proxy.host : r->tls_name);
 }
 
-/* pinned_certs of our leaf listener also applies to the hubs that we dial. */
+/*
+ * Whether the dialled server's certificate is missing from the pinned_certs of our leaf listener,
+ * which apply to dialled connections too.
+ */
 static bool
 is_unpinned(const struct leaf *l)
 {
@@ -185,7 +190,7 @@ leaf_dial_terms(const struct conn *c)
 
 /*
  * Whether a dialled connection's transport can survive a hand-over.  Only one TLS session per
- * connection is saved, and it is verified as the hub's, so an HTTPS proxy rules that out.
+ * connection is saved, and it is verified as the remote server's, so an HTTPS proxy rules that out.
  */
 enum keeping
 leaf_transport_keeping(const struct leaf *l)
