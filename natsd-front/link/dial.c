@@ -188,7 +188,10 @@ take_random(struct dial *d, uint8_t out[LOOKUP_ADDRESS_BYTES])
 	memmove(chosen, d->untried.data + d->untried.len, LOOKUP_ADDRESS_BYTES);
 }
 
-/* `error` is the reason if no address is left. */
+/*
+ * Starts connecting to one of the untried addresses.  If none is left, the attempt fails with the
+ * last errno, which is `error` at first.
+ */
 static void
 try_next(struct dial *d, int error)
 {
@@ -231,7 +234,10 @@ after_lookup(struct dial *d, short what)
 		try_next(d, ENOMEM);
 }
 
-/* The lookup may complete outside a turn, so the next step is left to an event. */
+/*
+ * Stores the result of the name lookup.  The lookup may complete outside a turn, so the next step
+ * is left to an event.
+ */
 static void
 on_resolved(void *arg, const struct lookup_result *r)
 {

@@ -22,14 +22,15 @@ struct dial {
 	 * removes all, `done` gets NULL for both `socket` and `why`.
 	 */
 	void (*resolved)(struct dial *);
-	int64_t timeout_ms;	       /* for each address; 0: a second */
+	/* Time allowed for connecting to each address; 0: one second. */
+	int64_t timeout_ms;
 
 	struct links *links;
 	struct event ev;
 	void (*next_step)(struct dial *, short what);
-	struct lookup *lookup; /* NULL: none under way */
+	struct lookup *lookup; /* the name lookup in progress; NULL: none */
 	struct err lookup_failure;
-	struct buf untried;    /* encoded addresses */
+	struct buf untried;    /* resolved addresses not yet tried, LOOKUP_ADDRESS_BYTES each */
 	uint8_t address[LOOKUP_ADDRESS_BYTES]; /* the address that was tried last */
 	struct local_adopt socket;
 	uint64_t token; /* id of the pending request to the supervisor for a socket; 0: none */

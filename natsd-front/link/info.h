@@ -23,7 +23,7 @@ struct link_info { /* members are named after the JSON keys; absent strings are 
 	struct str gateway, gateway_url, gateway_cmd_payload; /* gateway_cmd_payload is in base64 */
 	struct str name, user, pass, lang;		      /* only in CONNECT */
 	struct json_strs connect_urls, ws_connect_urls, gateway_urls, leafnode_urls;
-	struct link_subjects *import, *export; /* NULL: absent */
+	struct link_subjects *import, *export; /* the sender's permissions; NULL: absent */
 	int64_t proto, port, max_payload, api_lvl, route_pool_size, route_pool_idx, gossip_mode;
 	int64_t gateway_cmd;
 	uint64_t client_id;

@@ -10,14 +10,14 @@
 #include "natsd-front/link/link_image.h"
 
 /*
- * The interest sources below this value, clients and leaf connections, also cause interest in the
- * accounts from which theirs imports streams.
+ * Number of the first values of enum interest_source: clients and leaf connections.  Their
+ * subscriptions also count as interest in accounts from which their account imports streams.
  */
 #define DIRECT_SOURCES (INTEREST_HUB + 1u)
 #define CHANGES_PER_LOCK 256u /* most changes applied from the sub_log per hold of links_lock() */
 
 struct entry {
-	struct entry *next; /* with the same hash */
+	struct entry *next; /* next entry with the same hash */
 	struct interest_counts counts;
 	uint64_t direct[DIRECT_SOURCES]; /* the part of `counts` that is not derived from imports */
 	uint32_t origin_n, subject_n, queue_n;
@@ -98,7 +98,7 @@ make_entry(struct id_table *set, const struct interest_key *k)
 	return (NULL);
 }
 
-/* NULL: no memory. */
+/* Finds or adds the entry that counts the subscriptions for `k`.  NULL: no memory. */
 static struct entry *
 entry_in(struct id_table *sets, const struct interest_key *k)
 {
@@ -122,7 +122,10 @@ remove_entry(struct id_table *set, const struct interest_key *k, struct entry *e
 		id_table_free(set);
 }
 
-/* Not below zero: an addition may have been lost for lack of memory. */
+/*
+ * Adds `delta` to the count, but stops at zero: an earlier addition may have been lost for lack of
+ * memory.
+ */
 static void
 adjust(uint64_t *count, int64_t delta)
 {
@@ -318,7 +321,10 @@ count_imports(struct links *all, struct account *importer, const struct imports 
 		count_streams(all, accounts_get(accounts, id), imports, sign);
 }
 
-/* Additions come first, so that interest that stays is never withdrawn. */
+/*
+ * Replaces the interest that the imports `from` cause in exporting accounts with that of the
+ * imports `to`.  Additions come first, so that interest that stays is never withdrawn.
+ */
 void
 interest_swap_imports(struct worker *w, struct account *importer, const struct imports *from,
     const struct imports *to)
@@ -443,8 +449,9 @@ apply_log(struct links *all, struct worker *w)
 }
 
 /*
- * A subscription change moves through the flags `waiting`, `applying` and `has_post`, and each is
- * set before the previous one is cleared.  Testing them in this order therefore misses no change.
+ * Applies pending subscription changes, and sends what is queued for this worker's links.  A change
+ * moves through the flags `waiting` (logged), `applying` and `has_post` (queued), and each is set
+ * before the previous one is cleared.  Testing them in this order therefore misses no change.
  */
 void
 interest_update(struct worker *w)
@@ -558,7 +565,10 @@ is_counted_at(enum interest_source s, struct str origin)
 	return ((s == INTEREST_LEAF || s == INTEREST_HUB || s == INTEREST_ROUTED_LEAF) == (origin.n != 0));
 }
 
-/* fn gets each count as the change that would bring it from 0, and may add no entry to these sets. */
+/*
+ * Calls fn for each subscription count in `sets`, given as a change from 0 to that count.  fn must
+ * not add entries to the sets.
+ */
 static void
 each_count(struct links *all, const struct id_table *sets, void (*fn)(void *, struct interest_change *), void *ctx)
 {
@@ -616,7 +626,10 @@ interest_set_unpack(struct links *all, const struct image_announced *r, struct e
 struct difference {
 	struct links *all;
 	const struct id_table *other;
-	/* By how much each count exceeds that in `other`; laid out like links_interest.sets. */
+	/*
+	 * By how much each subscription count exceeds that in `other`; laid out like
+	 * links_interest.sets.
+	 */
 	struct id_table surplus;
 	int64_t sign;
 };

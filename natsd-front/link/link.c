@@ -82,7 +82,10 @@ op_interest(void *ctx, bool added, struct str line)
 	return (next(c));
 }
 
-/* Servers may differ in max_payload, so the only common limit is one on memory. */
+/*
+ * Checks a message's size before its payload is read.  Servers may differ in max_payload, so the
+ * limit common to all links only protects memory: max_pending, but at least MESSAGE_MAX_LEAST.
+ */
 static enum parser_next
 op_pub_line(void *ctx, const struct parser_pub *p)
 {

@@ -124,8 +124,10 @@ size_t link_sub_bytes(const struct link_sub *);
 size_t link_format_sub(char *to, const char *verb, const struct link_sub *);
 void link_warn_of_long_sub(const struct server_link *);
 
-/* link_report_subs - after interest_observe(): adds to the interest set those of its subscriptions that were left out
- * for lack of an observer. */
+/*
+ * link_report_subs - adds the link's subscriptions to the server's interest counts, if they were
+ * left out because no other kind of link needed them.  Call after interest_observe().
+ */
 void link_report_subs(struct server_link *);
 
 struct link_msg {
@@ -133,10 +135,10 @@ struct link_msg {
 	struct msg_origin origin; /* msg.origin points here */
 	struct reply_path reply_path;
 	struct str account_name;
-	struct str received_as; /* its subject on the wire */
-	struct str groups;	/* the words on the wire from its first queue group to its last */
+	struct str received_as; /* the message's subject as received, before any mapping */
+	struct str groups;	/* the message's list of queue groups, as received */
 	struct str ticket;	/* token for returning the job (leaf/ticket.h); may be empty */
-	bool returns; /* the message is a job that comes back with a ticket that we issued */
+	bool returns; /* the message is a job that comes back with a token that we issued */
 };
 
 /*
@@ -175,7 +177,8 @@ struct link_form {
 	/* Leaf only: token for returning the job (leaf/ticket.h); may be empty. */
 	struct str ticket;
 	uint32_t line_max; /* longest allowed line in bytes; 0: the limit of our own parser */
-	bool is_ticket_short; /* append the ticket to the "+" or "|", without WAY_TICKET_MARK */
+	/* Short form: append the return token to the line's "+" or "|", without WAY_TICKET_MARK. */
+	bool is_ticket_short;
 	bool large; /* add LINK_LARGE_MARK, which lets the message exceed max_payload */
 };
 

@@ -10,7 +10,7 @@
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/links.h"
 
-#define INTERFACES_MAX 8192 /* bytes */
+#define INTERFACES_MAX 8192 /* most bytes of the list of this machine's addresses */
 
 const char *
 link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port)
@@ -75,7 +75,7 @@ ask_for_lookup(void *w)
 	worker_say_main(w, LOCAL_LOOKUP_ASK, NULL, 0);
 }
 
-/* 0; -1: no memory. */
+/* Allocates each worker's struct link_worker_state.  0; -1: no memory. */
 static int
 make_rooms(struct links *all)
 {

@@ -32,23 +32,25 @@ struct gateway_hooks {
 struct link_worker_state { /* one worker's flags and scratch buffers for links */
 	/* Link work is queued for this worker.  Written under links_lock(). */
 	_Alignas(64) atomic_bool has_post;
-	atomic_bool routes_are_due;	   /* cluster_turn() has work */
+	atomic_bool routes_are_due;	   /* this worker's routes have work for cluster_turn() */
 	/*
-	 * A route has yet to finish the flush that route/fence.c asked for, so cluster_turn()
-	 * retries in each turn.
+	 * The system account's route waits for a route of this worker to parse its input and flush
+	 * (route/fence.c), so cluster_turn() retries that in each turn.
 	 */
 	bool routes_are_fenced;
 	unsigned nwaking;
 	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	struct buf queues; /* queue groups of the message being delivered: an array of struct str */
 	/*
-	 * For the message being delivered: storage for origin.offered, link_msg.ticket and
-	 * origin.way_back.
+	 * Scratch space for a received job that can be returned to its sender: a bool for each
+	 * listed queue group (it has members here), the sender's return token, and the encoded
+	 * record of the leaf connection that the job came by (deliver/way_back.h).
 	 */
 	struct buf offered, arrived_ticket, way_back;
 	/*
-	 * Scratch space for the message being sent, to encode how it can be returned
-	 * (leaf/ticket.h).
+	 * Scratch space for sending a job that may be returned (leaf/ticket.h): its return token,
+	 * the reply subject and headers that the token authenticates, and the encoded record of the
+	 * leaf connection that the job came by.
 	 */
 	struct buf ticket, sealed_reply, sealed_headers, sent_way_back;
 	/* Cache of links_account(), indexed by the hash of the name. */
@@ -58,7 +60,7 @@ struct link_worker_state { /* one worker's flags and scratch buffers for links *
 struct links_control { /* the state that only ROUTE_WORKER may access */
 	struct event *log_event;
 	struct lookup_link *hosts;
-	uint64_t last_id;      /* the last token given to a request in `asking` */
+	uint64_t last_id;      /* id of the last request to the supervisor for a socket */
 	/*
 	 * Links were first configured by a reload, so the sandbox forbids connect(2) and the
 	 * supervisor connects for us.
@@ -71,19 +73,23 @@ struct links_control { /* the state that only ROUTE_WORKER may access */
 struct links_interest { /* the state of interest_set.c; guarded by links_lock() */
 	struct id_table sets; /* by account number: a hash table of subscription counts */
 	/*
-	 * The imports that the counts reflect, which are ROUTE_WORKER's: those of the
-	 * configuration, and those of account JWTs by account number.
+	 * The imports from which the subscription counts were derived, as ROUTE_WORKER sees them:
+	 * those of the configuration, and those of account JWTs by account number.
 	 */
 	const struct imports *imports, **claimed_imports;
 	struct buf batch;    /* subscription changes taken from the sub_log, being applied */
 	size_t batch_at;     /* bytes of `batch` that are applied already */
-	uint64_t batches;    /* number of batches taken so far */
-	struct buf deferred; /* changes that the observers on ROUTE_WORKER have not seen */
+	uint64_t batches;    /* number of batches of subscription changes taken so far */
+	/*
+	 * Changes of interest made on other workers, queued for the callbacks (struct
+	 * interest_observer) that run only on ROUTE_WORKER.
+	 */
+	struct buf deferred;
 };
 
 struct links {
 	struct worker *w;	 /* the worker with index ROUTE_WORKER */
-	struct link_worker_state *rooms; /* [nworkers] */
+	struct link_worker_state *rooms; /* each worker's state, by worker index */
 	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	atomic_bool applying;  /* links_interest.batch has changes that are not applied yet */
@@ -104,7 +110,10 @@ struct links {
 	atomic_uint unconfirmed, lost;
 
 	struct interest_observer *_Atomic observers;
-	atomic_uint observed; /* INTEREST_BITs: the union of all observers' `sources` */
+	/*
+	 * The kinds of subscriber (INTEREST_BITs) whose changes at least one of `observers` wants.
+	 */
+	atomic_uint observed;
 	pthread_mutex_t lock;
 	struct links_control unchecked_control;
 	struct links_interest unchecked_interest;

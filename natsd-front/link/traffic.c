@@ -23,8 +23,11 @@
 #define ACK_DOTS 8 /* least number of dots in a JetStream acknowledgement subject */
 #define WEIGHT_MAX 999999999u
 
-/* Carries msg_origin.shows_denied to the next server, in the form of a queue group that does not
- * exist: nats-server skips such a name. */
+/*
+ * Marks a consumer's delivery that came from a leaf node that may not publish to the message's
+ * stream subject, so that no stream on the next server captures it under that subject.  It is sent
+ * as the name of a queue group that does not exist, which nats-server skips.
+ */
 #define DENIED_MARK "$NATSD.DENIED"
 
 static char *
@@ -530,8 +533,8 @@ link_put_reply(struct buf *to, const struct msg *m)
 }
 
 /*
- * Encodes `way_back` again with the headers that the link strips, since its ticket is invalid
- * without them.  Empty: it has no ticket, or there is no memory.
+ * Encodes a job's return path `way_back` again, with the headers that the link strips, since the
+ * sender's return token is invalid without them.  Empty: there is no token, or no memory.
  */
 static struct str
 with_headers(struct worker *w, struct str way_back, struct str headers)
@@ -546,9 +549,9 @@ with_headers(struct worker *w, struct str way_back, struct str headers)
 }
 
 /*
- * The data to send along so that the job can be returned if no member takes it: a ticket on a leaf
- * connection, otherwise origin.way_back.  `dropped` are headers that the link strips.  May be
- * empty.
+ * The data to send along so that the job can be returned if no member takes it: a token on a leaf
+ * connection, otherwise the record of where the job entered (origin.way_back).  `dropped` are
+ * headers that the link strips.  May be empty.
  */
 static struct str
 means_of_return(const struct server_link *l, const struct delivery *d, const struct link_form *f, struct str dropped)
