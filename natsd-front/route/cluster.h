@@ -15,7 +15,7 @@
 
 struct cluster;
 
-struct route_report { /* a copy for monitoring */
+struct route_report { /* a snapshot of one route, for monitoring */
 	char id[ROUTE_ID_MAX], name[LINK_NAME_MAX], ip[CONN_IP_MAX];
 	const char *account, *compression; /* `account` is NULL for a pooled route */
 	uint64_t rid, in_msgs, in_bytes, out_msgs, out_bytes, pending, subs;
@@ -47,7 +47,8 @@ struct cluster_observer {
 	void (*write_info)(void *ctx, struct json_out *); /* adds keys to our INFO */
 	/* Called after a server has joined or left the list of cluster_servers(). */
 	void (*server_changed)(void *ctx, const struct cluster_server *, bool joined);
-	void (*gateway_info)(void *ctx, const struct link_info *); /* an INFO that names a gateway */
+	/* Called when a route brings an INFO that names a gateway. */
+	void (*gateway_info)(void *ctx, const struct link_info *);
 	void (*renamed)(void *ctx); /* the cluster's name has changed (base/cluster_name.h) */
 	void *ctx;
 };
@@ -98,13 +99,18 @@ void cluster_report_free(struct route_report *, uint32_t n);
 struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_lame_duck(struct cluster *);
-void cluster_ping(struct cluster *, int64_t time); /* link_ping_since() for each route */
+/* cluster_ping - sends a PING on each route that has sent none since `time` (monotonic ns). */
+void cluster_ping(struct cluster *, int64_t time);
 /*
  * cluster_confirm_withdrawal - tells natsd-js, in a later turn, when no route can bring more
  * messages for the subscriptions that it has withdrawn up to `number` (struct frame_unsub).
  */
 void cluster_confirm_withdrawal(struct cluster *, uint64_t number);
-void cluster_report_subs(struct cluster *);	   /* link_report_subs() for each route */
+/*
+ * cluster_report_subs - adds the routes' subscriptions to the server's interest counts, once
+ * another kind of link needs them (link_report_subs()).
+ */
+void cluster_report_subs(struct cluster *);
 
 /*
  * cluster_gaps - appends a struct route_gap for each server to which routes are missing.  0; -1: no

@@ -140,8 +140,9 @@ lift_if_passed(struct route *r)
 /* ---- the routes that the system account's route waits for ---- */
 
 /*
- * Parses the route's buffered input, and one more read per fence.  The route gets the work budget
- * of a whole turn, whatever the worker's other connections have used.
+ * Parses the route's buffered input, and reads its socket once for each time that the system
+ * account's route waits for it.  The route gets the work budget of a whole turn, whatever the
+ * worker's other connections have used.
  */
 static void
 parse_ahead(struct route *r)
@@ -184,8 +185,8 @@ try_to_pass(struct route *r)
 
 	parse_ahead(r);
 	/*
-	 * Input has stopped for a hand-over.  Pass anyway, since Raft's announcement of that pause
-	 * may be waiting on the system account's route.
+	 * Input has stopped for a hand-over.  Report the route as caught up anyway, since Raft's
+	 * announcement of that pause may be waiting on the system account's route.
 	 */
 	if (w->retire.step == RETIRE_INPUT) {
 		r->cluster->is_pausing = true;

@@ -68,7 +68,10 @@ fnv1a(const char *name)
 	return (hash);
 }
 
-/* Accounts are hashed to slots by our own pool size, even if the other server's differs. */
+/*
+ * The open route to server `m` that carries the account, or NULL.  Accounts are hashed to pool
+ * slots by our own pool size, even if the other server's differs.
+ */
 struct route *
 member_route_for(const struct member *m, const struct account *a)
 {
@@ -324,7 +327,10 @@ member_register(struct route *r, const struct link_info *info)
 	interest_update(cl->w);
 	member_control(m)->grown = cl->w->now;
 	route_facts_to_set(r)->member = m;
-	/* The reply that a stream exists must not overtake its subscriptions on the other routes; see also fence.c. */
+	/*
+	 * Flush the system account's route last: JetStream's reply that a stream exists must not
+	 * overtake the stream's subscriptions on the other routes.  See also fence.c.
+	 */
 	if (is_system_route(r))
 		route_conn(r)->flags |= CONN_FLUSH_LAST;
 	start_traffic(r, info, first);
@@ -349,8 +355,8 @@ inherit_place(struct route *r, const struct member *m, const struct link_info *i
 }
 
 /*
- * Notifying the observers (gateways, leaf nodes) sends nothing here: a hand-over restores routes
- * before their connections.
+ * Registers a route restored in a hand-over with its server.  Telling the gateway and leaf code of
+ * that server sends nothing, since their connections are restored after the routes.
  */
 int
 member_inherit(struct route *r, const struct link_info *info, unsigned first_worker, struct err *e)

@@ -166,8 +166,8 @@ wait_for_cluster(struct route *r, unsigned post)
 }
 
 /*
- * With a subscription on both a pooled and the dedicated route, the other server would get a
- * message twice.
+ * An account has got a route of its own: drops its subscriptions from the shared (pooled) routes to
+ * the same server, which would otherwise get each message twice.
  */
 void
 route_forget_pooled(struct route *dedicated)
@@ -396,7 +396,7 @@ take_info(struct route *r)
 	if (link_parse_info(buf_str(route_news(r)), &info, &arena, why) == 0)
 		route_take_later_info(r, &info);
 	else
-		/* This JSON has parsed before, so it is valid. */
+		/* This JSON has parsed before, so only a lack of memory can make it fail. */
 		close_for_memory(r, r->cluster->w);
 	arena_free(&arena);
 	buf_free(route_news(r));

@@ -157,8 +157,8 @@ add_gap(struct buf *gaps, const char *where, const char *id)
 }
 
 /*
- * A lost server is reported only if its URL is configured.  One that was only discovered may have
- * left for good.
+ * Lists the servers to which routes are missing.  A lost server is reported only if its URL is
+ * configured.  One that was only discovered may have left for good.
  */
 int
 cluster_gaps(const struct cluster *cl, struct buf *gaps)

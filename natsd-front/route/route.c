@@ -182,7 +182,7 @@ route_reload(struct route *r, const struct options *old)
 
 /* ---- closing a route ---- */
 
-/* Skips the ownership checks, since no other thread can reach the route any more. */
+/* Frees the route.  Skips the ownership checks, since no other thread can reach it any more. */
 void
 route_free(struct route *r)
 {
@@ -306,7 +306,7 @@ begin(struct route *r)
 		    route_control(r)->target != NULL ? target_tls_name(route_control(r)->target) : NULL);
 }
 
-/* NULL: no memory. */
+/* Allocates a route owned by `worker`; `t` is the dialled URL, if any.  NULL: no memory. */
 static struct route *
 allocate(struct cluster *cl, struct target *t, unsigned worker)
 {

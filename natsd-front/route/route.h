@@ -23,7 +23,8 @@
 #include "natsd-front/route/sightings.h"
 
 #define ROUTE_URLS_MAX 8192 /* bytes of the client URLs of one server, and of all together */
-#define ROUTE_URL_KINDS (LISTENER_WEBSOCKET + 1u) /* the listeners whose clients get URLs */
+/* Number of kinds of client listener, up to WebSocket, whose URLs are advertised to clients. */
+#define ROUTE_URL_KINDS (LISTENER_WEBSOCKET + 1u)
 
 /*
  * gossip_mode in INFO: whether a newly connected server is introduced to the rest of the cluster.
@@ -40,7 +41,7 @@ enum route_post_bit {
 	/* Requests to the route's worker: */
 	POST_LINES = 1 << 0,	/* send route_mail.lines, and the PING of route_mail.ping_since */
 	POST_TOO_LONG = 1 << 1, /* warn that a subscription was too long to be announced */
-	POST_REVIEW = 1 << 2,	/* call route_review_subs() */
+	POST_REVIEW = 1 << 2,	/* check the route's subscriptions against new settings */
 	POST_FORGET = 1 << 3,	/* drop the subscriptions of the accounts in route_mail.forgotten */
 	POST_FENCE = 1 << 4,
 	/*
@@ -52,11 +53,11 @@ enum route_post_bit {
 	POST_CONFIRM = 1 << 10,
 
 	/* Requests to ROUTE_WORKER: */
-	POST_FIRST_PONG = 1 << 6, /* the first PONG has arrived: call targets_route_works() */
-	POST_INFO = 1 << 7,  /* handle the INFO in route_news() */
+	POST_FIRST_PONG = 1 << 6, /* the first PONG has arrived, which shows that the route works */
+	POST_INFO = 1 << 7,  /* handle the INFO that the route has received (route_news()) */
 	/*
-	 * The route's input is paused.  Clear the bit once POST_INFO is handled and no route to the
-	 * same server has POST_FORGET.
+	 * The route's input is paused.  Clear the bit, which resumes it, once its INFO is handled
+	 * (POST_INFO) and no route to the same server has subscriptions left to drop (POST_FORGET).
 	 */
 	POST_WAITS = 1 << 8,
 	POST_ENDED = 1 << 9, /* the connection has ended: call route_remove() */
@@ -69,12 +70,22 @@ enum route_post_bit {
  */
 struct fence {
 	/* Used on the system account's route: */
-	bool is_set, is_wanted; /* a fence is in progress; messages wait for the next fence */
-	/* Whether input is paused until the current fence is lifted, or until the next one is. */
-	bool covers_input, input_waits;
-	size_t output_bytes;	/* held output that the current fence releases; SIZE_MAX: all */
 
-	bool has_read; /* on the other routes: the socket has been read since POST_FENCE was set */
+	/*
+	 * is_set: a wait for the other routes (a fence) is in progress.  is_wanted: later messages
+	 * need another one.
+	 */
+	bool is_set, is_wanted;
+	/*
+	 * Whether input is paused until the current wait for the other routes ends (covers_input),
+	 * or until the next one does (input_waits).
+	 */
+	bool covers_input, input_waits;
+	/* Bytes of held output to release when the other routes have caught up; SIZE_MAX: all. */
+	size_t output_bytes;
+
+	/* On a route that is waited for: its socket has been read since the wait began. */
+	bool has_read;
 };
 
 /* The part of a route that only the worker in route.holder may access. */
@@ -83,10 +94,15 @@ struct route_own MEMBERS(
 	KEPT(struct server_link link, link)
 	KEPT(enum compression compression, route.compression)
 	TRANSIENT(bool pings_at_once)
-	TRANSIENT(bool is_waiting) /* input is paused until POST_WAITS is cleared */
+	/* Input is paused until ROUTE_WORKER has done work for this route (POST_WAITS). */
+	TRANSIENT(bool is_waiting)
 	DERIVED(bool has_answered) /* a PONG has arrived since the handshake ended */
 	TRANSIENT(struct fence fence)
-	TRANSIENT(struct mono confirm_ping) /* when the PING of POST_CONFIRM was sent; 0: none is out */
+	/*
+	 * When we sent the PING whose PONG confirms that the other server has seen our unsubscribes
+	 * (withdrawal.c); 0: none is outstanding.
+	 */
+	TRANSIENT(struct mono confirm_ping)
 	/* The JSON of the other server's CONNECT, kept to check the login again after a reload. */
 	KEPT(struct buf connect, route.connect)
 );
@@ -114,7 +130,8 @@ struct route_facts MEMBERS(
 
 /* The part of a route that only ROUTE_WORKER may access, whichever worker has the connection. */
 struct route_control MEMBERS(
-	KEPT(struct target *target, route.target) /* NULL: it was accepted */
+	/* The URL that was dialled; NULL: the route was accepted. */
+	KEPT(struct target *target, route.target)
 	DERIVED(bool negotiated, info_sent)
 	TRANSIENT(bool renamed) /* we took the cluster name of the other server */
 	/* The other server's export permissions; NULL: everything. */
@@ -128,7 +145,8 @@ struct route_mail {
 	/* The connection while it moves between workers; else conn is NULL. */
 	struct local_move arrival;
 	struct buf lines;
-	int64_t ping_since;   /* argument for link_ping_since(); 0: no PING is requested */
+	/* Send a PING unless one was sent since this time (monotonic ns); 0: no request. */
+	int64_t ping_since;
 	struct buf forgotten; /* uint32_t: the accounts whose subscriptions are to be dropped */
 };
 
@@ -151,8 +169,9 @@ struct route MEMBERS(
 	 * `worker`, and ROUTE_WORKER again after the connection has ended.
 	 */
 	DERIVED(atomic_uint holder)
-	DERIVED(atomic_bool is_served) /* `worker` has the connection, and link.id is valid */
-	TRANSIENT(atomic_uint post) /* enum route_post_bit */
+	/* The connection is on its assigned worker (not moving or ended), so link.id is valid. */
+	DERIVED(atomic_bool is_served)
+	TRANSIENT(atomic_uint post) /* pending requests between workers: enum route_post_bit */
 	/*
 	 * Why the route is to be closed, and why it has ended.  Written before POST_CLOSED and
 	 * POST_ENDED, respectively.
@@ -197,14 +216,15 @@ struct member {
 
 struct cluster_permits {
 	struct qsbr_head retire; /* must be first: pointers to it are cast to this struct */
-	struct permit *imports, *exports; /* NULL: everything */
+	/* The subjects that routes may import and export; NULL: all. */
+	struct permit *imports, *exports;
 };
 
 struct cluster_roster {
 	LIST_HEAD(, route) routes;
 	struct cluster_server *members;
 	struct id_table dedicated; /* the accounts that have routes of their own, by number */
-	int64_t pool_size;	   /* as configured */
+	int64_t pool_size;	   /* our configured number of pooled routes to each server */
 };
 
 struct cluster_control {
@@ -212,11 +232,13 @@ struct cluster_control {
 	/* The other servers (struct member), by the short hash of the id. */
 	struct id_table by_hash;
 	struct cluster_observer *observers;
-	unsigned next_worker; /* member_control.first_worker for the next server that joins */
+	/* The worker that gets the first pooled route of the next server that joins. */
+	unsigned next_worker;
 	uint64_t last_target; /* the last target.number given out */
 	/*
-	 * Numbers from cluster_confirm_withdrawal(): the one that waits for the next round of
-	 * PINGs, and the one that the current round confirms; 0: none.
+	 * natsd-js numbers its requests to confirm that all routes have seen its unsubscribes.
+	 * These are the number that waits for the next round of PINGs, and the one that the current
+	 * round confirms; 0: none.
 	 */
 	uint64_t withdrawal_asked, withdrawal_pinged;
 	bool lame;
@@ -238,10 +260,14 @@ struct cluster {
 	struct cluster_control unchecked_control;
 	struct interest_observer interest;
 	_Atomic unsigned nmembers;
-	struct cluster_permits *_Atomic permits; /* any worker may read them without the lock (qsbr) */
 	/*
-	 * Input has stopped for a hand-over.  Routes then pass fences (fence.c) without parsing, so
-	 * input that the system account's route has held back must stay paused.
+	 * The cluster's import and export permissions.  Any worker may read them without the lock,
+	 * since freeing them is deferred (qsbr).
+	 */
+	struct cluster_permits *_Atomic permits;
+	/*
+	 * Input has stopped for a hand-over.  Routes then report that they have caught up (fence.c)
+	 * without parsing, so input that the system account's route has held back must stay paused.
 	 */
 	atomic_bool is_pausing;
 	pthread_mutex_t urls_lock; /* each new client reads the URLs, so they do not share the lock of the links */
@@ -303,11 +329,18 @@ struct str cluster_random_text(struct cluster *, char *out, size_t n);
 /* ---- member.c ---- */
 
 struct member *member_find(const struct cluster *, struct str id);
-struct route *member_route_at(const struct member *, struct route_place); /* NULL: none, or closed */
+/*
+ * member_route_at - the open route to this server in that pool slot, or for that dedicated account;
+ * NULL: none.
+ */
+struct route *member_route_at(const struct member *, struct route_place);
 /* member_route_for - the open route that carries the account, or NULL.  Any worker may call it. */
 struct route *member_route_for(const struct member *, const struct account *);
 struct route *member_any_route(const struct member *);
-/* member_has_post - whether an open route to this server has any of these POST_* bits. */
+/*
+ * member_has_post - whether an open route to this server has any of these requests (POST_* bits)
+ * pending.
+ */
 bool member_has_post(const struct member *, unsigned post);
 
 /*
@@ -376,7 +409,8 @@ void route_close(struct route *, const struct worker *by, enum reason);
 void route_send_sub(struct route *, const struct worker *by, const char *verb, const struct link_sub *);
 void route_collect(void *cluster, struct worker *);
 
-void route_send_line(struct route *, struct link_line *); /* sends it as INFO, and frees it */
+/* route_send_line - sends the line's JSON as an INFO, and frees the line. */
+void route_send_line(struct route *, struct link_line *);
 void route_ping_since(struct route *, int64_t time);
 
 /*
@@ -405,7 +439,7 @@ void fence_turn(struct route *);
 void withdrawal_turn(struct cluster *);
 
 /* On the route's worker: */
-/* Handles POST_CONFIRM; call after sending the queued lines. */
+/* Sends the PING whose PONG confirms our unsubscribes; call after sending the queued lines. */
 void withdrawal_ping(struct route *);
 void withdrawal_take_pong(struct route *);
 
@@ -492,7 +526,7 @@ struct target {
 
 void targets_configure(struct cluster *); /* adds and removes targets to match cluster.routes */
 void targets_discover(struct cluster *, const struct link_info *);
-void targets_wake(struct cluster *); /* dials each idle target whose server lacks a route */
+void targets_wake(struct cluster *); /* dials each idle route URL whose server lacks a route */
 /* Call when the first INFO has given the server's id. */
 void targets_route_answered(struct route *);
 void targets_route_works(struct route *);

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-/* NULL: the host name does not resolve to that address. */
+/* The entry for this IP address.  NULL: the host name does not resolve to that address. */
 static struct sighting *
 find(const struct sightings *all, const void *address)
 {

@@ -38,7 +38,10 @@ need_of(const struct cluster *cl, const char *id)
 	return (str_eq(str_of(id), str_of(cluster_options(cl)->server_id)) ? NEED_NONE : NEED_FIRST_ROUTE);
 }
 
-/* The highest need_of() among the servers at the addresses of the target's host name. */
+/*
+ * What the servers at the addresses of this URL's host name lack: nothing, a first route, or
+ * further routes.  Returns the highest such value.
+ */
 static enum need
 need_behind(const struct target *t)
 {
@@ -68,7 +71,10 @@ has_begun_a_pool(const struct target *t)
 	return (false);
 }
 
-/* A load balancer that has led to this server may lead to another one next time. */
+/*
+ * Whether to keep dialling a load balancer that has led back to this server: while no other server
+ * is known, the next attempt may reach one.
+ */
 static bool
 seeks_behind_balancer(const struct target *t)
 {
@@ -431,7 +437,9 @@ targets_reach(const struct cluster *cl, const char *id, bool configured_only)
 }
 
 /*
- * If some address of the host name has led to a server, addresses that never answered are ignored.
+ * The id of a server at this URL to which there is no route; "": none has ever answered; NULL: none
+ * is missing.  Once some address of the host name has led to a server, addresses that never
+ * answered are ignored.
  */
 const char *
 target_lost_server(const struct target *t)
@@ -518,7 +526,8 @@ discover_again(struct cluster *cl, const struct image_target *r)
 }
 
 /*
- * A restored target's timer fires in the first turn, but it dials only if its server lacks a route.
+ * Restores the state of a route URL after a hand-over.  Its timer fires in the first turn, but it
+ * is dialled only if its server lacks a route.
  */
 int
 targets_unpack(struct cluster *cl, const struct image_target *r, struct err *e)

@@ -54,8 +54,8 @@ end_round(struct cluster *cl)
 
 	cluster_control(cl)->withdrawal_pinged = 0;
 	/*
-	 * Draining the rings gives the confirmation a later ordering stamp, so natsd-js first takes
-	 * the messages that other workers have sent it.
+	 * Read the other workers' rings first.  That orders the confirmation after the messages
+	 * that those workers have sent to natsd-js.
 	 */
 	cl->w->hooks->drain(cl->w);
 	peer_send_heard(cl->w, &confirmed);
