@@ -464,6 +464,17 @@ count_ended_early(const struct journal *j)
 	return (n);
 }
 
+/* On a full disk: tries for a new segment, and for as many as the spares lack, which a reserve may take. */
+static void
+restore_spares(struct journal *j, unsigned extra)
+{
+	while (segment_grow(j, extra, journal_free_segments(j) < SPARE_SEGMENTS, NULL) != NULL) {
+		segment_count_free(j);
+		if (journal_free_segments(j) >= SPARE_SEGMENTS)
+			break;
+	}
+}
+
 static bool
 has_two_left(const struct journal *j, unsigned ended_early)
 {
@@ -498,8 +509,9 @@ segment_take(struct journal *j, uint32_t least, struct err *err)
 
 	forget_broken(j);
 	ended_early = count_ended_early(j);
+	segment_count_free(j); /* a larger commit may have made the spares too small */
 	if (j->no_room)
-		(void)segment_grow(j, ended_early, journal_free_segments(j) < SPARE_SEGMENTS, NULL);
+		restore_spares(j, ended_early);
 	segment_count_free(j);
 	if (!has_two_left(j, ended_early) && !frees_another(j) && !atomic_load(&j->use_last)) {
 		errno = ENOSPC;
