@@ -103,11 +103,9 @@ backlog_run(struct raft_host *h)
 	while (backlog_is_ready(h)) {
 		struct raft *g = TAILQ_FIRST(&h->backlogged);
 
-		if (g->role == RAFT_LEADER && rule_for_first(g) == SPACE_REFUSE) {
-			leader_discard_proposals(g);
+		if (g->role == RAFT_LEADER && rule_for_first(g) == SPACE_REFUSE)
 			raft_resign(g);
-		} else {
+		else
 			backlog_release_first(g);
-		}
 	}
 }

@@ -2,86 +2,86 @@
  * A leader whose majority has no disk space for an entry that is already in the log.
  *
  * That entry blocks all later ones, including the purge that would make room.  So the leader ends
- * its term, and cuts its log before that entry.  This is safe for the entries of its own term:
- * only this leader can have counted its copy of them, and it knows that it has not committed them.
- * The result is that of a crash before their sync.  No client has had an acknowledgement for them.
+ * its term, and it and its followers *cut* their logs: they remove that entry and all after it.
+ * The leader does so only if it knows that the entry was never committed, and so never acknowledged:
  *
- * An entry of an earlier term may be committed without this leader knowing, and is never removed.
- * The leader then lets the other members elect one of themselves, which Raft allows only if the
- * winner has all committed entries.
+ *	an entry of its own term	is beyond its commit index;
+ *	one of an earlier term		is also missing on a majority of members that have lost no data.
+ *					Those could just as well have elected a leader without it.
+ *
+ * Otherwise the entry stays, and the group waits for disk space or for an absent member.
  */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define REFUSAL_MS 800 /* a compaction may end a refusal; a follower retries about once a second */
+/* How long a refusal must last, since a compaction may end it.  A follower retries each second. */
+#define REFUSAL_MS 800
+
+static bool
+refuses(const struct raft_peer *p)
+{
+	return (p->member && p->refusal.index > p->match);
+}
 
 static enum raft_support
 accepts_entries(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {
 	(void)unused;
-	return (p == g->self || (raft_is_live(g, p) && p->refused <= p->match) ? leader_weight(g, p) : SUPPORT_NONE);
+	return (p == g->self || (raft_is_live(g, p) && !refuses(p)) ? leader_weight(g, p) : SUPPORT_NONE);
 }
 
 static bool
-refuses_uncommitted(const struct raft *g, const struct raft_peer *p)
+was_never_committed(const struct raft *g, uint64_t index)
 {
-	return (p->member && p->refused > MAX(p->match, g->commit));
-}
+	uint32_t lacking = 0;
 
-static bool
-is_blocked(const struct raft *g)
-{
+	if (index <= g->commit)
+		return (false);
 	FOR_PEERS(p, g)
-		if (refuses_uncommitted(g, p))
-			return (!members_agree(g, accepts_entries, 0));
-	return (false);
+		lacking += refuses(p) && p->refusal.index <= index && !p->refusal.in_doubt;
+	return (entries_term(g, index) == g->term || lacking > g->size / 2);
 }
 
-static bool
-owns_uncommitted(const struct raft *g)
+struct wire_point
+blockage_find_cut(const struct raft *g)
 {
-	return (entries_term(g, g->commit + 1) == g->term);
-}
+	uint64_t first = UINT64_MAX;
 
-static enum raft_support
-is_live_follower(const struct raft *g, const struct raft_peer *p, uint64_t unused)
-{
-	(void)unused;
-	return (p != g->self && raft_is_live(g, p) ? leader_weight(g, p) : SUPPORT_NONE);
+	FOR_PEERS(p, g)
+		if (refuses(p) && was_never_committed(g, p->refusal.index))
+			first = MIN(first, p->refusal.index);
+	if (first == UINT64_MAX || members_agree(g, accepts_entries, 0))
+		return ((struct wire_point){ 0, 0 });
+	return ((struct wire_point){ entries_term(g, first), first });
 }
 
 void
-blockage_refused(struct raft *g, struct raft_peer *p, uint64_t index)
+blockage_cut(struct raft *g, struct wire_point first)
 {
-	if (index <= p->match || index > g->log.last.index)
-		return;
-	if (index != p->refused)
-		p->refused_at = g->host->now;
-	p->refused = index;
-	/* A snapshot takes the follower past a committed entry. */
-	g->lead.snapshot_wanted |= index > g->snapshot->at.index && index <= g->commit;
-	if (index <= g->commit || is_within(g, p->refused_at, REFUSAL_MS) || !is_blocked(g))
-		return;
-	if (owns_uncommitted(g)) {
-		election_follow(g, g->term);
-		election_start(g);
-	} else if (members_agree(g, is_live_follower, 0)) {
-		election_follow(g, g->term);
-		g->election.abstains_until = g->host->now + QUORUM_MS;
-	}
+	if (first.index > g->commit && entries_have(g, first))
+		entries_truncate(g, first.index - 1);
 }
 
-/* The entries that the followers have stored stay, so that they can elect this server again. */
-uint64_t
-blockage_last_kept(const struct raft *g)
+void
+blockage_refused(struct raft *g, struct raft_peer *p, const struct wire_signal *s)
 {
-	uint64_t last = g->log.last.index;
-
-	if (!is_blocked(g) || !owns_uncommitted(g))
-		return (last);
-	FOR_PEERS(p, g)
-		if (refuses_uncommitted(g, p))
-			last = MIN(last, p->refused - 1);
-	return (last);
+	if (s->index <= p->match || s->index > g->log.last.index)
+		return;
+	if (s->index != p->refusal.index)
+		p->refusal.since = g->host->now;
+	p->refusal.index = s->index;
+	p->refusal.in_doubt = s->value != 0;
+	if (s->index <= g->commit) { /* a snapshot takes the follower past a committed entry */
+		g->lead.snapshot_wanted |= s->index > g->snapshot->at.index;
+		return;
+	}
+	if (is_within(g, p->refusal.since, REFUSAL_MS) || members_agree(g, accepts_entries, 0))
+		return;
+	if (blockage_find_cut(g).index == 0) {
+		g->lead.blocked_term = g->term;
+		return;
+	}
+	election_follow(g, g->term);
+	election_start(g);
 }

@@ -22,11 +22,11 @@ void
 election_follow(struct raft *g, uint64_t term)
 {
 	if (g->role == RAFT_LEADER) {
-		uint64_t last = blockage_last_kept(g);
+		struct wire_point cut = blockage_find_cut(g);
 
-		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_RESIGN });
+		remote_signal_all(g, (struct wire_signal){ .type = SIGNAL_RESIGN, .index = cut.index, .value = cut.term });
 		leader_end(g);
-		entries_truncate(g, last);
+		blockage_cut(g, cut);
 	}
 	backlog_discard(g);
 	if (g->leader != 0)
@@ -93,8 +93,7 @@ raft_log_is_expendable(const struct raft *g)
 static bool
 may_campaign(const struct raft *g)
 {
-	return (!g->mode.observer && !g->diverged && g->term < WIRE_NUMBER_MAX && !raft_awaits_log(g) && log_can_win(g) &&
-	    g->host->now >= g->election.abstains_until);
+	return (!g->mode.observer && !g->diverged && g->term < WIRE_NUMBER_MAX && !raft_awaits_log(g) && log_can_win(g));
 }
 
 static int64_t

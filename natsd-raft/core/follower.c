@@ -86,7 +86,8 @@ store(struct raft *g, const struct wire_append *a)
 		if (g->log.bytes > LOG_BYTES_MAX && !a->control)
 			return (false);
 		if (space_admits(g, a) == SPACE_REFUSE) {
-			remote_signal(g, members_find(g, g->leader), (struct wire_signal){ .type = SIGNAL_NO_ROOM, .index = end.index });
+			remote_signal(g, members_find(g, g->leader),
+			    (struct wire_signal){ .type = SIGNAL_NO_ROOM, .index = end.index, .value = g->doubt });
 			return (false);
 		}
 		entries_truncate(g, a->previous.index);
@@ -268,7 +269,6 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 		g->leader_since = g->host->now;
 		g->term_start = end_of(a).index;
 		g->election.attempts = 0;
-		g->election.abstains_until = 0;
 		FOR_PEERS(p, g)
 			p->refutes = false;
 		/* Let the new leader check that its log continues ours.  We ask before any catch-up
@@ -410,6 +410,7 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 		fall_asleep(g, s->index);
 		break;
 	case SIGNAL_RESIGN:
+		blockage_cut(g, (struct wire_point){ s->value, s->index });
 		election_leader_lost(g);
 		break;
 	case SIGNAL_DOUBT:

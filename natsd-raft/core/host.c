@@ -260,7 +260,7 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 		remote_signal(g, from,
 		    (struct wire_signal){ .type = SIGNAL_END, .index = g->log.last.index, .value = s->value });
 	else if (g->role == RAFT_LEADER && s->type == SIGNAL_NO_ROOM)
-		blockage_refused(g, from, s->index);
+		blockage_refused(g, from, s);
 	else if (s->from == g->leader)
 		follower_signal(g, from, s);
 }

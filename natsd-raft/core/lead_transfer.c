@@ -39,6 +39,8 @@ best_member(const struct raft *g)
 static void
 hand_over(struct raft *g, const struct raft_peer *to)
 {
+	if (g->backlog.count > 0) /* the disk may have no room for these proposals */
+		leader_discard_proposals(g);
 	if (to != NULL)
 		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(peer_text(to->id).text) });
 	election_follow(g, g->term);

@@ -58,7 +58,7 @@ leader_end(struct raft *g)
 {
 	FOR_PEERS(p, g) {
 		feed_end(p);
-		p->match = p->complete = p->round = p->vouch_round = p->refused = 0;
+		p->match = p->complete = p->round = p->vouch_round = p->refusal.index = 0;
 		p->doubt = false;
 		p->lacks = RESOURCE_NONE;
 	}

@@ -154,9 +154,11 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	uint64_t goal;	/* the peer has caught up once `match` reaches this index */
 	uint64_t round; /* the latest heartbeat round that the peer answered */
 	uint64_t vouch_round;
-	uint64_t refused;   /* the last index for which the peer had no disk space; 0: none */
-	/* When the peer first reported that it has no disk space for the entry at `refused`. */
-	int64_t refused_at;
+	struct { /* the peer's latest report that it has no disk space for an entry */
+		uint64_t index; /* of that entry; 0: there was no report */
+		int64_t since;	/* when the peer first reported that index */
+		bool in_doubt;	/* the peer may have had the entry and lost it */
+	} refusal;
 	struct raft_feed *feed; /* the catch-up that we are sending to the peer; NULL: none */
 };
 
@@ -306,7 +308,6 @@ struct raft {
 		/* When to found a new meta group, unless a server with a log appears first; 0: not
 		 * planned. */
 		int64_t founding_at;
-		int64_t abstains_until; /* no campaign before this time; see blockage.c */
 	} election;
 
 	/* Recovery state of a member that may have lost log entries, but not its term and vote. */
@@ -351,6 +352,9 @@ struct raft {
 		bool snapshot_wanted;
 		uint64_t successor;
 		int64_t transfer_until;
+		/* The last term in which no majority had disk space for an entry that could not be
+		 * removed, because it may be committed; 0: none. */
+		uint64_t blocked_term;
 		struct buf reads;
 	} lead;
 

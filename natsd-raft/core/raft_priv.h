@@ -63,12 +63,12 @@ bool backlog_is_ready(const struct raft_host *);
 void backlog_run(struct raft_host *);
 
 /* blockage.c */
-/* Handles a follower's report that it has no disk space for the entry at `index`; the leader may
- * step down. */
-void blockage_refused(struct raft *, struct raft_peer *, uint64_t index);
-/* Returns the last index that a resigning leader keeps: it drops its own uncommitted entries for
- * which the majority has no disk space. */
-uint64_t blockage_last_kept(const struct raft *);
+/* Handles a follower's report that it has no disk space for an entry; the leader may step down. */
+void blockage_refused(struct raft *, struct raft_peer *, const struct wire_signal *);
+/* Returns the first entry that a resigning leader removes for lack of disk space; index 0: none. */
+struct wire_point blockage_find_cut(const struct raft *);
+/* Removes that entry and all later ones, if this log has it and it is not committed. */
+void blockage_cut(struct raft *, struct wire_point first);
 
 /* host.c */
 uint64_t host_token(struct raft_host *); /* random, below 2^48 and not 0 */
@@ -185,7 +185,8 @@ void leader_timeout(struct raft *);
 void leader_seal(struct raft *); /* all accepted proposals become entries at once */
 /* Broadcasts an entry of `count` items and appends it to the log, which then owns it. */
 void leader_send(struct raft *, struct raft_entry *, uint16_t count);
-/* Drops the accepted proposals that are not yet in the log; the leader must then step down. */
+/* Drops the accepted proposals that are not yet in the log; the leader must then step down,
+ * or restart. */
 void leader_discard_proposals(struct raft *);
 void leader_flush(struct raft *);
 void leader_ack(struct raft *, uint64_t token, const struct raft_message *);

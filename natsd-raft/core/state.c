@@ -223,6 +223,8 @@ void
 raft_suspend(struct raft *g)
 {
 	if (g->role == RAFT_LEADER) {
+		if (g->backlog.count > 0) /* natsd-js sends these proposals again after the restart */
+			leader_discard_proposals(g);
 		leader_seal(g);
 		leader_flush(g);
 	}

@@ -167,7 +167,9 @@ enum {
 	/* From the leader: the log ends at `index` and is committed, so heartbeats stop. */
 	SIGNAL_SLEEP = 2,
 	SIGNAL_WAKE = 3,      /* a member asks the leader for heartbeats */
-	SIGNAL_RESIGN = 4,    /* the sender no longer leads */
+	/* The sender no longer leads.  Unless `index` is 0, followers remove the entry with that
+	 * index and the term `value`, and all later ones (blockage.c). */
+	SIGNAL_RESIGN = 4,
 	/* From the leader: the receiver once acknowledged `index`, and has lost data if it lacks
 	 * that entry. */
 	SIGNAL_DOUBT = 5,
@@ -194,7 +196,9 @@ enum {
 	SIGNAL_SAME_LINEAGE = 13,
 	/* Sent before each keep-alive while the sender's disk has no room for new messages. */
 	SIGNAL_FULL = 14,
-	SIGNAL_NO_ROOM = 15,  /* from a follower: its disk has no room for the entry at `index` */
+	/* A follower's disk has no room for the entry at `index`.  value: 1 if that follower may
+	 * have lost entries, else 0. */
+	SIGNAL_NO_ROOM = 15,
 };
 
 struct wire_signal {

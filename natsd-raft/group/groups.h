@@ -37,6 +37,7 @@ struct group {
 		uint64_t urgent, all;
 	} reported;
 	uint64_t led_term; /* the last term that this server has led */
+	uint64_t blocked_term; /* the last value of the core's lead.blocked_term that was logged */
 };
 
 static inline struct stored_group *

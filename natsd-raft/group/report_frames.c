@@ -59,6 +59,16 @@ fail(struct groups *gs, struct group *g, const char *why)
 	groups_apply_mode(gs, g);
 }
 
+static void
+log_blockage(struct group *g)
+{
+	if (g->blocked_term == g->raft->lead.blocked_term)
+		return;
+	g->blocked_term = g->raft->lead.blocked_term;
+	log_error("Raft group %s waits: no majority has disk space for an entry that may have been acknowledged. "
+	    "Start the absent members, or free space on the full ones, for example by deleting a stream", g->raft->name);
+}
+
 /* ---- status reports to natsd-js ---- */
 
 static bool
@@ -267,6 +277,7 @@ report_other_history(struct groups *gs, const struct group *g, uint64_t leader, 
 void
 report_group(struct groups *gs, struct group *g, bool status_due)
 {
+	log_blockage(g);
 	/* A leaving server that has handed the group over must not campaign again. */
 	if (gs->leaving != LEAVING_NO && g->raft->role != RAFT_LEADER && !g->raft->mode.observer)
 		groups_apply_mode(gs, g);

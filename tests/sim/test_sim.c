@@ -373,6 +373,7 @@ START_TEST(a_blocked_leader_keeps_the_entries_of_an_earlier_term)
 	sim_start(leader);
 	sim_run(sim, 20000);
 	ck_assert_uint_lt(leader->raft->commit, index);
+	ck_assert_uint_eq(leader->raft->lead.blocked_term, leader->raft->term);
 	ck_assert_uint_gt(raft_entry(leader->raft, index)->size, 100000);
 }
 END_TEST

@@ -23,7 +23,7 @@ def stock_up(cluster, streams, replicas):
 
 def play(fills=(1, 2), size=200000, streams="S", replicas=3, crashes=(), stopped=None):
 	"""fills, crashes and stopped count the hosts of S, with its leader as 0."""
-	with SmallCluster() as cluster:
+	with SmallCluster(max(replicas, 3)) as cluster:
 		hosts = stock_up(cluster, streams, replicas)
 		if stopped:
 			hosts[stopped].stop()
@@ -63,6 +63,8 @@ CASES = {
 	"many_streams_with_small_messages": {"fills": (0, 1, 2), "size": 2000, "streams": "SABCDEFGHIJK"},
 	"two_replicas": {"fills": (1,), "replicas": 2},
 	"one_follower_while_the_other_is_down": {"fills": (1,), "stopped": 2},
+	"two_of_five_while_one_is_down": {"fills": (2, 3), "stopped": 4, "replicas": 5},
+	"three_of_five_and_the_leader_crashes": {"fills": (2, 3, 4), "crashes": (0,), "replicas": 5},
 	"the_leader_crashes": {"crashes": (0,)},
 	"all_servers_crash": {"crashes": (0, 1, 2), "size": 1000000},
 }
