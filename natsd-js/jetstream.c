@@ -184,7 +184,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 			NAME_LIST_FOREACH(s, &a->streams)
 				consumers_shut_down(s);
 	/* Unloading forgets the state for which a full disk has no room, so the output that depends on it must not leave. */
-	if (files != NULL && lane_withholds(files, USE_REQUEST))
+	if (files != NULL && lane_lacks_space_for(files, USE_REQUEST))
 		STEPS_UNIT(is_flushed = lane_flush_all(files));
 	if (js->cluster != NULL)
 		cluster_stop(js->cluster);

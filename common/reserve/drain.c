@@ -168,7 +168,7 @@ drain_removed(struct reserve *r, struct held_file *f, bool may_reuse)
 	held_ref(r, f);
 	result = table_commit(r) != 0 || remove_real(r, &f->path, may_reuse) != 0 ? -1 : table_drop(r, &f, 1);
 	if (result == 0)
-		held_unname(r, f);
+		held_detach_path(r, f);
 	held_unref(r, f);
 	return (result);
 }

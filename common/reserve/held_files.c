@@ -225,7 +225,7 @@ held_unref(struct reserve *r, struct held_file *f)
 }
 
 void
-held_unname(struct reserve *r, struct held_file *f)
+held_detach_path(struct reserve *r, struct held_file *f)
 {
 	r->is_table_outdated |= held_is_in_table(f);
 	pthread_mutex_lock(&r->names);

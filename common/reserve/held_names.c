@@ -70,7 +70,7 @@ vacate(struct reserve *r, const struct reserve_path *path)
 	if (f != NULL && keep_real_open(r, f) != 0)
 		return (-1);
 	if (f != NULL)
-		held_unname(r, f);
+		held_detach_path(r, f);
 	return (handles_move(r, path, NULL));
 }
 
@@ -218,7 +218,7 @@ remove_folder(struct reserve *r, const struct reserve_path *path)
 		return (-1);
 	(void)handles_move(r, path, NULL);
 	if (f != NULL)
-		held_unname(r, f);
+		held_detach_path(r, f);
 	(void)table_commit(r);
 	return (0);
 }
@@ -252,7 +252,7 @@ follow_rename(struct reserve *r, const struct reserve_path *from, const struct r
 	struct reserve_path moved;
 
 	if (f != NULL)
-		held_unname(r, f);
+		held_detach_path(r, f);
 	TAILQ_FOREACH(f, &r->files, link)
 		if (f->has_name && reserve_path_move(&moved, &f->path, from, to))
 			held_rename(r, f, &moved);

@@ -158,7 +158,7 @@ bool handles_move(struct reserve *, const struct reserve_path *from, const struc
  * held_find - the path's held file, or NULL.
  * held_use, held_use_handle - find or create the held file, and take a reference.
  * held_ref, held_unref - take and release a reference.  held_unref accepts NULL.
- * held_unname - detaches the file from its path.
+ * held_detach_path - detaches the file from its path.
  * held_rename - gives the file a new path, which no other held file may have.
  * held_replace_real - makes `handle` the file's real file, and takes ownership of it.
  * held_sweep - frees the files that are neither referenced nor in the table, and their pages.
@@ -169,7 +169,7 @@ struct held_file *held_use(struct reserve *, const struct reserve_path *);
 struct held_file *held_use_handle(struct reserve *, int number);
 void held_ref(struct reserve *, struct held_file *);
 void held_unref(struct reserve *, struct held_file *);
-void held_unname(struct reserve *, struct held_file *);
+void held_detach_path(struct reserve *, struct held_file *);
 void held_rename(struct reserve *, struct held_file *, const struct reserve_path *);
 void held_replace_real(struct reserve *, struct held_file *, int handle);
 void held_sweep(struct reserve *);

@@ -45,7 +45,7 @@ struct account {
 	_Atomic uint32_t leafs; /* established leaf connections; also counted in `conns` */
 	/* The last FRAME_ACCOUNT_* code that told natsd-js the state of this account's leaf
 	 * connections; 0: none.  It is sent again when natsd-js restarts.  Worker 0 only. */
-	uint32_t leaf_news;
+	uint32_t reported_leaf_state;
 	/* limits how long publishers wait while its leaf nodes pause for a hand-over */
 	struct hold_credit leaf_holds;
 	_Atomic int64_t remote_conns, remote_leafs; /* its connections on other servers */
@@ -54,7 +54,7 @@ struct account {
 	atomic_bool conns_event_due;
 	/* 0: the account's connections above its limit are not being closed; 1: a pass that closes
 	 * them is running (request/surplus.c); more: another pass has to follow */
-	_Atomic uint32_t sweeps_wanted;
+	_Atomic uint32_t surplus_checks_wanted;
 	_Atomic uint32_t responses; /* open requests from other accounts that it has to answer */
 	struct export_latency *_Atomic latencies;
 	struct claimed *claimed; /* its JWT (claimed.h); NULL: none */

@@ -229,7 +229,7 @@ claimed_release(struct claimed *c)
 }
 
 void
-claimed_replace(struct accounts *all, struct account *a, struct claimed *next)
+account_set_claims(struct accounts *all, struct account *a, struct claimed *next)
 {
 	struct claimed *old = a->claimed;
 
@@ -242,7 +242,7 @@ claimed_replace(struct accounts *all, struct account *a, struct claimed *next)
 }
 
 struct claimed *
-claimed_of(struct accounts *all, const struct account *a)
+account_hold_claims(struct accounts *all, const struct account *a)
 {
 	struct claimed *c;
 

@@ -38,12 +38,12 @@ struct claimed *claimed_bootstrap(const struct settings *);
  * was left out, or there is no memory. */
 int claimed_compile(struct claimed *, const struct options *, struct err *);
 
-/* claimed_replace - gives the account new claims (NULL: none), and takes over the caller's
+/* account_set_claims - gives the account new claims (NULL: none), and takes over the caller's
  * reference to them. */
-void claimed_replace(struct accounts *, struct account *, struct claimed *);
+void account_set_claims(struct accounts *, struct account *, struct claimed *);
 
-/* claimed_of - a reference to the account's present claims; NULL: it has none.  Any thread. */
-struct claimed *claimed_of(struct accounts *, const struct account *);
+/* account_hold_claims - a reference to the account's present claims; NULL: it has none.  Any thread. */
+struct claimed *account_hold_claims(struct accounts *, const struct account *);
 struct claimed *claimed_hold(struct claimed *); /* NULL is fine */
 void claimed_release(struct claimed *);		/* NULL is fine */
 

@@ -52,7 +52,7 @@ struct msg_origin {
 	bool all_queues;    /* and all others */
 	bool imported;	    /* it has passed a service import */
 	bool relayed;	    /* it may go on to any route and gateway */
-	bool shows_denied;  /* a consumer's delivery whose stream subject its leaf may not publish to */
+	bool stream_subject_denied;  /* a consumer's delivery whose stream subject its leaf may not publish to */
 };
 
 struct msg {

@@ -177,7 +177,7 @@ issuing_account(const struct login *l, struct worker *w)
 {
 	const struct account *a = accounts_find(&w->shared->accounts, jwt_account(&l->user.jwt));
 
-	return (a == NULL ? NULL : claimed_of(&w->shared->accounts, a));
+	return (a == NULL ? NULL : account_hold_claims(&w->shared->accounts, a));
 }
 
 void
@@ -463,7 +463,7 @@ renew_terms(struct conn *c, struct claimed *claimed, const struct account_settin
 void
 auth_jwt_review(struct conn *c)
 {
-	struct claimed *claimed = claimed_of(&c->worker->shared->accounts, c->account);
+	struct claimed *claimed = account_hold_claims(&c->worker->shared->accounts, c->account);
 	struct err e;
 
 	switch (login_review(c->jwt->login, c->worker->settings, claimed, &e)) {

@@ -373,8 +373,8 @@ static bool
 holds_frames(struct conn *c)
 {
 	if (c->ws == NULL)
-		return (conn_s2_holds(c));
-	if (c->s2 != NULL && !conn_ws_holds(c) && conn_s2_holds(c))
+		return (conn_s2_has_input(c));
+	if (c->s2 != NULL && !conn_ws_holds(c) && conn_s2_has_input(c))
 		conn_ws_feed(c, conn_s2_take(c, SIZE_MAX));
 	return (conn_ws_holds(c));
 }

@@ -104,7 +104,7 @@ decode_chunk(struct conn *c, struct err *e)
 /* Whether decompressed input is ready for the parser; decompresses more if need be.  Frees the
  * buffers when the input is used up, so that an idle link holds none. */
 bool
-conn_s2_holds(struct conn *c)
+conn_s2_has_input(struct conn *c)
 {
 	struct conn_s2 *s = c->s2;
 	struct err e;

@@ -21,10 +21,10 @@ void conn_s2_start(struct conn *, enum s2_level);
 enum s2_level conn_s2_level(const struct conn *);
 void conn_s2_free(struct conn *); /* also of a plain connection */
 
-/* conn_s2_read - like read(2).  Then, while conn_s2_holds, conn_s2_take returns up to n decoded
- * bytes, which stay valid until the next conn_s2_holds. */
+/* conn_s2_read - like read(2).  Then, while conn_s2_has_input, conn_s2_take returns up to n decoded
+ * bytes, which stay valid until the next conn_s2_has_input. */
 ssize_t conn_s2_read(struct conn *);
-bool conn_s2_holds(struct conn *);
+bool conn_s2_has_input(struct conn *);
 struct str conn_s2_take(struct conn *, size_t n);
 
 ssize_t conn_s2_write(struct conn *, size_t max); /* like out_write, counting plain bytes */

@@ -78,7 +78,7 @@ is_relabelled_request(const struct msg *m, const struct sub *s)
 static bool
 shows_too_much(const struct msg *m, const struct sub *s)
 {
-	return (m->to.n != 0 && m->origin != NULL && m->origin->shows_denied &&
+	return (m->to.n != 0 && m->origin != NULL && m->origin->stream_subject_denied &&
 	    s->kind == SUB_ROLE && (s->role_sid & FRAME_SID_DELIVERIES) == 0);
 }
 

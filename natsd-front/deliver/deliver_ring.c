@@ -164,7 +164,7 @@ void
 deliver_remote_away(struct delivery *d, struct outlet to, bool is_leaf)
 {
 	const struct msg_origin *from = d->msg->origin;
-	bool needs_origin = from != NULL && (!is_leaf || from->shows_denied);
+	bool needs_origin = from != NULL && (!is_leaf || from->stream_subject_denied);
 	struct str queues = d->queues;
 	uint32_t hop = 0;
 

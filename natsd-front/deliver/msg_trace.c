@@ -169,7 +169,7 @@ static struct str
 configured_dest(struct worker *w, struct account *a, char copy[DEST_MAX])
 {
 	const struct account_settings *s = settings_account(w->settings, str_of(a->name));
-	struct claimed *jwt = claimed_of(&w->shared->accounts, a);
+	struct claimed *jwt = account_hold_claims(&w->shared->accounts, a);
 	struct str dest = s != NULL ? s->said->trace_dest : STR_NONE;
 
 	str_terminate(copy, DEST_MAX, jwt != NULL ? jwt->claims.account.trace_dest : dest);

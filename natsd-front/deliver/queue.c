@@ -362,13 +362,13 @@ offer_in_account(struct delivery *d, const void *group)
 enum offer
 queue_choose_in(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
-	if (!queue_is_served(d, q->name))
+	if (!queue_needs_member(d, q->name))
 		return (OFFER_REFUSED);
 	return (queue_choose(d, q->name, offer_in_account, &(struct group){ r, q }));
 }
 
 bool
-queue_is_served(const struct delivery *d, struct str name)
+queue_needs_member(const struct delivery *d, struct str name)
 {
 	const struct msg_origin *from = d->msg->origin;
 

@@ -59,10 +59,10 @@ enum place { PLACE_LOCAL, PLACE_ROUTE, PLACE_LEAF, PLACE_ROUTED_LEAF, PLACE_GATE
 enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* queued for another worker */ };
 
 /*
- * queue_is_served - whether this delivery must choose a member of the queue group `name`.  False:
+ * queue_needs_member - whether this delivery must choose a member of the queue group `name`.  False:
  * the sending server has not listed the group, or this is a retry for another group.
  */
-bool queue_is_served(const struct delivery *, struct str name);
+bool queue_needs_member(const struct delivery *, struct str name);
 
 /*
  * queue_choose - gives the job to one member.  `offer` calls queue_offer() for each account in which the group has members,

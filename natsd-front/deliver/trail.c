@@ -79,7 +79,7 @@ has_plain_interest(const struct trie_result *r, const struct conn *link)
 
 /* Whether nats-server, in our place, would have sent the job to this subscription's link. */
 static bool
-is_usual_way(const struct delivery *d, const struct sub *s)
+nats_server_would_forward(const struct delivery *d, const struct sub *s)
 {
 	if (d->msg->source == MSG_FROM_ROUTE)
 		return (s->source != INTEREST_GATEWAY);
@@ -114,7 +114,7 @@ rank_without_trail(const struct delivery *d, const struct trie_result *r, const 
 		return (RANK_NEVER);
 	if (!has_plain_interest(r, s->conn))
 		return (remote_tier(s));
-	return (is_usual_way(d, s) ? RANK(TIER_COPY, 0) : RANK_NEVER);
+	return (nats_server_would_forward(d, s) ? RANK(TIER_COPY, 0) : RANK_NEVER);
 }
 
 uint64_t

@@ -76,7 +76,7 @@ static void
 push_groups(struct delivery *d, const struct trie_result *r)
 {
 	for (uint32_t i = 0; i < r->nqueues; i++)
-		if (queue_is_served(d, r->queues[i].name))
+		if (queue_needs_member(d, r->queues[i].name))
 			push(d, (struct step){ d->via, r->queues[i].name, queue_claim_of(d, r, &r->queues[i]), i });
 }
 
@@ -355,7 +355,7 @@ arrive(struct leg *l, const struct hop *hop)
 	if (l->msg.origin != NULL) {
 		l->origin = (struct msg_origin){ .link = l->msg.origin->link, .all_queues = true,
 			.imported = true, .relayed = msg_is_routed(&l->msg),
-			.shows_denied = l->msg.origin->shows_denied, .no_echo = l->msg.origin->no_echo };
+			.stream_subject_denied = l->msg.origin->stream_subject_denied, .no_echo = l->msg.origin->no_echo };
 		l->msg.origin = &l->origin;
 	}
 	l->d.requested = true;
@@ -439,7 +439,7 @@ is_disguised_request(const struct delivery *from, const struct hop *hop, struct 
  * batch publishes and for pull requests.
  */
 static bool
-shows_reply(const struct msg *m)
+needs_original_reply(const struct msg *m)
 {
 	return ((m->reply.n > 4 && memcmp(m->reply.p + m->reply.n - 4, ".$FI", 4) == 0) ||
 	    str_starts(msg_to(m), STR("$JS.API.CONSUMER.MSG.NEXT.")));
@@ -461,7 +461,7 @@ describe_requester(struct hop *hop, const struct delivery *from, const struct im
 	} else {
 		*r = (struct requester){ .conn = delivery_sender(from), .account = hop->origin->account,
 			.details = im->config->share && hop->before == NULL,
-			.reply = shows_reply(m) ? m->reply : STR_NONE };
+			.reply = needs_original_reply(m) ? m->reply : STR_NONE };
 	}
 	r->server |= im->config->share || im->to->account->id == ACCOUNT_SYSTEM;
 }
@@ -553,7 +553,7 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
  * API import, so that it gets "no responders" if the stream or consumer does not exist.
  */
 static bool
-is_for_an_asset(struct str subject)
+is_for_stream_or_consumer(struct str subject)
 {
 	return (str_starts(subject, STR("$JS.API.CONSUMER.MSG.NEXT.")) ||
 	    str_starts(subject, STR("$JS.API.DIRECT.GET.")));
@@ -574,7 +574,7 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 		discard(from->w, DISCARD_DISGUISED_REQUEST, from->account, msg_to(from->msg));
 		return (false);
 	}
-	if (msg_is_routed(from->msg) || (im->api && is_for_an_asset(msg_to(from->msg))) ||
+	if (msg_is_routed(from->msg) || (im->api && is_for_stream_or_consumer(msg_to(from->msg))) ||
 	    !hop_begin(&hop, before, from, im->export_id))
 		return (false);
 	leg_through(&l, from, im);

@@ -27,7 +27,7 @@ static struct claimed *
 valid_claims(struct worker *w, struct str name)
 {
 	const struct account *a = accounts_find(&w->shared->accounts, name);
-	struct claimed *c = a == NULL ? NULL : claimed_of(&w->shared->accounts, a);
+	struct claimed *c = a == NULL ? NULL : account_hold_claims(&w->shared->accounts, a);
 
 	/*
 	 * The system account is exempt from these checks, since only the upstream server may have
@@ -146,7 +146,7 @@ leaf_within_limit(struct leaf *l)
 		room -= home->account->remote_leafs;
 	older = leaf_public(l)->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&leaf_roster(home)->leaves);
 	for (; older != NULL; older = LIST_NEXT(older, in_account))
-		room -= !leaf_has_left(older, leaf_worker(l));
+		room -= !leaf_seen_closing(older, leaf_worker(l));
 	if (room <= 0)
 		refuse_surplus(l);
 	return (room > 0);
@@ -161,9 +161,9 @@ dismiss_surplus(const struct leaf_account *home, const struct worker *w)
 	if (leaf_roster(home)->max_leafs < 0 || total <= leaf_roster(home)->max_leafs)
 		return;
 	LIST_FOREACH(l, &leaf_roster(home)->leaves, in_account)
-		total -= leaf_has_left(l, w);
+		total -= leaf_seen_closing(l, w);
 	LIST_FOREACH(l, &leaf_roster(home)->leaves, in_account)
-		if (!leaf_has_left(l, w) && total-- > leaf_roster(home)->max_leafs)
+		if (!leaf_seen_closing(l, w) && total-- > leaf_roster(home)->max_leafs)
 			leaf_dismiss(l, w, refuse_surplus);
 }
 

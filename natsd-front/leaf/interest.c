@@ -110,7 +110,7 @@ announce_change(struct leaf *l, const struct interest_change *change, bool share
 	unsigned sources = visible_sources(l, change->key.subject);
 	uint64_t weight;
 
-	if ((sources & INTEREST_BIT(change->source)) == 0 || leaf_has_left(l, change->by) ||
+	if ((sources & INTEREST_BIT(change->source)) == 0 || leaf_seen_closing(l, change->by) ||
 	    is_own_change(l, change))
 		return;
 	weight = interest_sum(&change->all, sources) - (shared ? own_share(l, change->by, change->key, sources) : 0);

@@ -187,7 +187,7 @@ struct leaf MEMBERS(
 
 /*
  * Read access to the connection's cid, start time and subscriptions.  Other workers need
- * links_lock(), and may use it only while leaf_has_left() is false.
+ * links_lock(), and may use it only while leaf_seen_closing() is false.
  */
 #define leaf_public_conn(l) \
 	OWNED_CONST(owner_is((l)->worker) || (owner_has_lock() && (l)->unchecked_post.verdict == NULL), \
@@ -327,11 +327,11 @@ leaf_worker(const struct leaf *l)
 }
 
 /*
- * leaf_has_left - whether an established connection is closing, as far as worker `w` can know.  The
+ * leaf_seen_closing - whether an established connection is closing, as far as worker `w` can know.  The
  * caller holds links_lock().
  */
 static inline bool
-leaf_has_left(const struct leaf *l, const struct worker *w)
+leaf_seen_closing(const struct leaf *l, const struct worker *w)
 {
 	return (leaf_post(l)->verdict != NULL || (l->worker == w->index && leaf_is_closing(l)));
 }

@@ -181,7 +181,7 @@ reload_compression(struct leaf *l)
 
 /* Forces a reconnect, since only the handshake decides which JetStream traffic may cross. */
 static void
-greet_anew(struct leaf *l)
+force_reconnect(struct leaf *l)
 {
 	conn_close(leaf_conn(l), REASON_CLIENT_CLOSED);
 }
@@ -194,7 +194,7 @@ leaves_reload(struct worker *w, const struct settings *old)
 	if (strcmp(old->o.leaf_compression, w->settings->o.leaf_compression) != 0)
 		each_established(w, reload_compression);
 	if (strcmp(old->o.js_domain, w->settings->o.js_domain) != 0)
-		each_established(w, greet_anew);
+		each_established(w, force_reconnect);
 }
 
 static void

@@ -35,7 +35,7 @@ struct hidden {
 	 * texts[TEXT_SUBJECT] replaces these bytes.
 	 */
 	uint64_t cut;
-	bool shows_denied;
+	bool stream_subject_denied;
 	struct str texts[TEXTS];
 };
 
@@ -193,7 +193,7 @@ hidden_of(const struct seal_job *job, const struct seal_carrier *c, struct wr *r
 {
 	size_t kept = common_ending(job->subject, c->subject);
 
-	return ((struct hidden){ job->account, job->requester, c->subject.n - kept, job->shows_denied,
+	return ((struct hidden){ job->account, job->requester, c->subject.n - kept, job->stream_subject_denied,
 	    { [TEXT_SUBJECT] = { job->subject.p, job->subject.n - kept },
 		[TEXT_REPLY] = pack_prefix((struct str){ job->reply.p, job->reply.n - c->reply.n }, room),
 		[TEXT_WORDS] = c->group.n == 0 ? job->words : STR_NONE,
@@ -215,7 +215,7 @@ static unsigned
 present_in(const struct hidden *h)
 {
 	unsigned present = (h->account != 0 ? HAS_ACCOUNT : 0) | (h->requester != 0 ? HAS_REQUESTER : 0) |
-	    (h->shows_denied ? SHOWS_DENIED : 0);
+	    (h->stream_subject_denied ? SHOWS_DENIED : 0);
 
 	for (unsigned i = 0; i < TEXTS; i++)
 		if (h->texts[i].n != 0 || (i == TEXT_SUBJECT && h->cut != 0))
@@ -316,7 +316,7 @@ read_parts(struct rd in, uint64_t present, const struct notes *notes, struct hid
 
 		in = rd_of(note.p, note.n);
 	}
-	*h = (struct hidden){ .shows_denied = (present & SHOWS_DENIED) != 0 };
+	*h = (struct hidden){ .stream_subject_denied = (present & SHOWS_DENIED) != 0 };
 	if ((present & HAS_ACCOUNT) != 0)
 		h->account = rd_uvarint(&in);
 	if ((present & HAS_REQUESTER) != 0)
@@ -361,7 +361,7 @@ make_job(const struct hidden *h, const struct seal_carrier *c, struct buf *texts
 		return (false);
 	room = wr_of(texts->data, most);
 	*job = (struct seal_job){ .account = (uint32_t)h->account, .requester = (uint32_t)h->requester,
-		.shows_denied = h->shows_denied };
+		.stream_subject_denied = h->stream_subject_denied };
 	job->subject = join(&room, h->texts[TEXT_SUBJECT], tail(c->subject, h->cut));
 	job->reply = join(&room, unpack_prefix(h->texts[TEXT_REPLY], prefix), c->reply);
 	job->words = join(&room, h->texts[TEXT_WORDS], c->group);
@@ -428,7 +428,7 @@ seal_open_legacy(struct seal_key k, struct str ticket, struct str payload, uint3
 	in = rd_of(plain->data, sealed.n - FORMER_TAG_BYTES);
 	*job = (struct seal_job){ .account = rd_u32(&in) };
 	flags = rd_u8(&in);
-	job->shows_denied = (flags & FORMER_SHOWS_DENIED) != 0;
+	job->stream_subject_denied = (flags & FORMER_SHOWS_DENIED) != 0;
 	job->subject = rd_str16(&in);
 	job->reply = rd_str16(&in);
 	job->headers = rd_str16(&in);

@@ -37,7 +37,7 @@
 struct seal_job { /* a job as it was before any stream import */
 	uint32_t account; /* the exporting account; 0: the job has crossed no import */
 	uint32_t requester; /* the account to restore in Nats-Request-Info; 0: none */
-	bool shows_denied;
+	bool stream_subject_denied;
 	struct str subject, reply, headers;
 	struct str words; /* the queue group list as sent, including $NATSD.* pseudo groups */
 	/*

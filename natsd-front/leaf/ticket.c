@@ -152,7 +152,7 @@ job_of(const struct delivery *d, struct str reply)
 	const struct delivery *first = d->exported != NULL ? d->exported : d;
 	const struct msg_origin *from = first->msg->origin != NULL ? first->msg->origin : &here;
 
-	return ((struct seal_job){ .account = first != d ? first->account->id : 0, .shows_denied = from->shows_denied,
+	return ((struct seal_job){ .account = first != d ? first->account->id : 0, .stream_subject_denied = from->stream_subject_denied,
 	    .subject = msg_to(first->msg), .reply = reply, .headers = headers_of(first->msg), .words = d->queues,
 	    .cluster = from->cluster, .way_back = from->way_back });
 }
@@ -163,7 +163,7 @@ job_of(const struct delivery *d, struct str reply)
  * overwrite it.
  */
 static bool
-shows_headers(const struct leaf *l, struct seal_job *job)
+headers_come_back(const struct leaf *l, struct seal_job *job)
 {
 	const struct account *a;
 
@@ -181,7 +181,7 @@ shows_headers(const struct leaf *l, struct seal_job *job)
  * so that all the account's connections together stay within `most` bytes.
  */
 static size_t
-young_max(const struct leaf *l, size_t most)
+notes_limit(const struct leaf *l, size_t most)
 {
 	size_t all = atomic_load_explicit(&leaf_public(l)->home->noted, memory_order_relaxed);
 
@@ -195,10 +195,10 @@ young_max(const struct leaf *l, size_t most)
 static struct seal_space
 space_of(struct leaf *l)
 {
-	size_t most = leaf_worker(l)->settings->max_pending, sparing = young_max(l, most / 2);
+	size_t most = leaf_worker(l)->settings->max_pending, sparing = notes_limit(l, most / 2);
 
 	return ((struct seal_space){ .notes = &leaf_own(l)->tickets.notes, .ticket_max = leaf_line_max(l) / LINE_PART,
-	    .sparing_max = sparing < SPARING_NOTES_BYTES ? sparing : SPARING_NOTES_BYTES, .notes_max = young_max(l, most) });
+	    .sparing_max = sparing < SPARING_NOTES_BYTES ? sparing : SPARING_NOTES_BYTES, .notes_max = notes_limit(l, most) });
 }
 
 /*
@@ -218,7 +218,7 @@ write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf
 		return (false);
 	job = job_of(d, buf_str(&room->sealed_reply));
 	sent.reply = job.reply;
-	sent.headers = shows_headers(l, &job) ? job.headers : STR_NONE;
+	sent.headers = headers_come_back(l, &job) ? job.headers : STR_NONE;
 	return (blank_requester(&sent.headers, &room->sealed_headers) &&
 	    seal_write((struct seal_key){ t->key, t->next }, depth, &job, &sent, space_of(l), ticket) == 0);
 }
@@ -405,7 +405,7 @@ search_on(struct leaf *l, struct str group, const struct seal_job *c, struct str
 		m.origin.nqueues = 1;
 		m.origin.trail = buf_str(&trail);
 		m.origin.way_back = c->way_back;
-		m.origin.shows_denied = c->shows_denied;
+		m.origin.stream_subject_denied = c->stream_subject_denied;
 		(void)link_deliver(leaf_link(l),
 		    c->account != 0 ? accounts_get(&w->shared->accounts, c->account) : leaf_public(l)->home->account, &m);
 		blob_drop(w->mem.blobs, m.msg.blob);

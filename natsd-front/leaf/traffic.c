@@ -71,7 +71,7 @@ other_announcer(const struct leaf *l, struct str subject)
 	if (counts.by[INTEREST_LEAF] + counts.by[INTEREST_HUB] == 0 || leaf_peer(l)->isolated)
 		return (NULL);
 	LIST_FOREACH(other, &leaf_roster(leaf_public(l)->home)->leaves, in_account)
-		if (other != l && !leaf_peer(other)->isolated && !leaf_has_left(other, leaf_worker(l)) &&
+		if (other != l && !leaf_peer(other)->isolated && !leaf_seen_closing(other, leaf_worker(l)) &&
 		    (leaf_peer(l)->cluster[0] == '\0' || strcmp(leaf_peer(l)->cluster, leaf_peer(other)->cluster) != 0) &&
 		    sub_map_find(&leaf_public_conn(other)->subs, subject) != NULL)
 			return (other);
@@ -274,7 +274,7 @@ is_denied_content(const struct leaf *l, struct str content)
  * other server may not publish to.  That subject follows an '@' in the reply subject.
  */
 static bool
-shows_denied_subject(struct leaf *l, struct str reply)
+has_denied_stream_subject(struct leaf *l, struct str reply)
 {
 	for ((void)str_cut(&reply, '@'); reply.n > 0; (void)str_cut(&reply, '@'))
 		if (!subject_valid(reply) || !leaf_may_receive(l, reply) ||
@@ -332,7 +332,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		discard(c->worker, why, c->account, m.msg.subject);
 		return;
 	}
-	m.origin.shows_denied |= leaf_public(l)->receive != NULL && shows_denied_subject(l, m.msg.reply);
+	m.origin.stream_subject_denied |= leaf_public(l)->receive != NULL && has_denied_stream_subject(l, m.msg.reply);
 	if (c->limits->mappings != NULL && !map_subject(c, &m))
 		return;
 	ticket_note_way_back(l, &m);

@@ -77,7 +77,7 @@ ask_for_lookup(void *w)
 
 /* Allocates each worker's struct link_worker_state.  0; -1: no memory. */
 static int
-make_rooms(struct links *all)
+make_worker_states(struct links *all)
 {
 	unsigned n = all->w->shared->nworkers;
 	const struct buf empty = BUF_INIT(INT32_MAX);
@@ -92,7 +92,7 @@ make_rooms(struct links *all)
 }
 
 static void
-free_rooms(struct links *all)
+free_worker_states(struct links *all)
 {
 	for (unsigned i = 0; all->rooms != NULL && i < all->w->shared->nworkers; i++) {
 		buf_free(&all->rooms[i].queues);
@@ -131,7 +131,7 @@ links_new(struct worker *w, struct err *e)
 	find_interfaces(&all->interfaces);
 	links_control(all)->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
-	if (make_rooms(all) != 0 || interest_set_init(all) != 0 || links_control(all)->log_event == NULL ||
+	if (make_worker_states(all) != 0 || interest_set_init(all) != 0 || links_control(all)->log_event == NULL ||
 	    event_add(links_control(all)->log_event, NULL) != 0 ||
 	    (links_control(all)->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
 		links_free(all);
@@ -151,7 +151,7 @@ links_free(struct links *all)
 	interest_set_free(all);
 	id_table_free(&links_control(all)->asking);
 	buf_free(&all->interfaces);
-	free_rooms(all);
+	free_worker_states(all);
 	pthread_mutex_destroy(&all->lock);
 	free(all);
 }

@@ -47,7 +47,7 @@ link_pause_end(struct server_link *l)
 }
 
 static void
-end_doubt(struct server_link *l)
+clear_unconfirmed(struct server_link *l)
 {
 	l->probed = (struct mono){ 0 };
 	l->conn->worker->shared->links->unconfirmed--;
@@ -57,7 +57,7 @@ void
 link_pause_answered(struct server_link *l)
 {
 	if (l->probed.ns != 0 && l->pinged >= l->probed.ns)
-		end_doubt(l);
+		clear_unconfirmed(l);
 }
 
 void
@@ -68,7 +68,7 @@ link_pause_closed(struct server_link *l)
 	conn_log(l->conn, LOG_LVL_WARN, "The connection to \"%s\" was lost while natsd-front was "
 	    "replaced, so subscribers may have missed messages", l->name);
 	l->conn->worker->shared->links->lost++;
-	end_doubt(l);
+	clear_unconfirmed(l);
 }
 
 /* ---- the hand-over of the other server's front ---- */

@@ -306,7 +306,7 @@ read_mark(const struct server_link *l, struct str word, struct link_msg *m)
 	struct link_worker_state *room = links_worker_state(l->conn->worker);
 
 	if (str_eq(word, STR(DENIED_MARK)))
-		m->origin.shows_denied = true;
+		m->origin.stream_subject_denied = true;
 	if (!link_knows_trails(l))
 		return;
 	m->returns |= is_leaf(l) && str_starts(word, STR(WAY_RETURN_MARK));
@@ -554,7 +554,7 @@ with_headers(struct worker *w, struct str way_back, struct str headers)
  * headers that the link strips.  May be empty.
  */
 static struct str
-means_of_return(const struct server_link *l, const struct delivery *d, const struct link_form *f, struct str dropped)
+job_return_data(const struct server_link *l, const struct delivery *d, const struct link_form *f, struct str dropped)
 {
 	const struct msg_origin *from = d->msg->origin;
 	size_t most = l->conn->parser.line_max / 2;
@@ -579,7 +579,7 @@ static char *
 put_line(char *p, const struct delivery *d, const struct link_form *f, struct str means, size_t hdr, size_t size)
 {
 	const char *verb = hdr != 0 ? "HMSG" : f->verb;
-	bool marked = d->msg->to.n != 0 && d->msg->origin != NULL && d->msg->origin->shows_denied;
+	bool marked = d->msg->to.n != 0 && d->msg->origin != NULL && d->msg->origin->stream_subject_denied;
 
 	p = mempcpy(p, f->origin.n != 0 ? "LMSG" : verb, 4);
 	p = put_word(put_word(put_word(p, f->origin), f->account), msg_to(d->msg));
@@ -605,7 +605,7 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	const struct msg *m = d->msg;
 	struct conn *c = l->conn;
 	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
-	struct str means = means_of_return(l, d, f, (struct str){ m->body.p, skipped });
+	struct str means = job_return_data(l, d, f, (struct str){ m->body.p, skipped });
 	size_t line_max = sizeof("HMSG    + @  " DENIED_MARK LINK_LARGE_MARK) + f->origin.n +
 	    f->account.n + m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n) +
 	    (means.n == 0 ? 0 : sizeof(WAY_TICKET_MARK) + BASE64_URL_TEXT(means.n));

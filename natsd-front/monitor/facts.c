@@ -203,7 +203,7 @@ bool
 facts_has_expired(const struct facts *f, struct str account)
 {
 	const struct account *a = f->live_accounts == NULL ? NULL : accounts_find(f->live_accounts, account);
-	struct claimed *c = a == NULL ? NULL : claimed_of(f->live_accounts, a);
+	struct claimed *c = a == NULL ? NULL : account_hold_claims(f->live_accounts, a);
 	bool has_expired = c != NULL && claimed_expired(c);
 
 	claimed_release(c);

@@ -193,7 +193,7 @@ gather_accounts(struct facts *f, struct shared *s, struct err *e)
 			fill_account(&f->accounts[f->naccounts++], a, &access->accounts[i]);
 	}
 	for (i = 0; i < l.n; i++)
-		add_claimed(f, claimed_of(&s->accounts, l.at[i]));
+		add_claimed(f, account_hold_claims(&s->accounts, l.at[i]));
 	f->pinned_account_fails = s->pinned_account_fails;
 	f->cluster = s->cluster;
 	f->ocsp_cache = &s->ocsp_cache;

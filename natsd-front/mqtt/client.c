@@ -168,7 +168,7 @@ on_end(struct conn *c)
 static bool
 goes_home(struct conn *c, struct str id)
 {
-	unsigned home = id.n == 0 ? c->worker->index : mqtt_home(c->worker, id);
+	unsigned home = id.n == 0 ? c->worker->index : mqtt_session_worker(c->worker, id);
 
 	if (home == c->worker->index)
 		return (false);

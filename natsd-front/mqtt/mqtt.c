@@ -176,7 +176,7 @@ mqtt_evict(struct worker *w, struct account *account, const char *id, void *task
 {
 	struct mqtt_tenant *t;
 
-	if (mqtt_home(w, str_of(id)) != w->index)
+	if (mqtt_session_worker(w, str_of(id)) != w->index)
 		w->hooks->task_done(w, task, -1);
 	else if ((t = mqtt_tenant_in(w, account)) != NULL)
 		mqtt_tenant_evict(t, id, task);

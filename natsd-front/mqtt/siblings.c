@@ -96,7 +96,7 @@ mqtt_siblings_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
  * their worker.
  */
 unsigned
-mqtt_home(const struct worker *w, struct str id)
+mqtt_session_worker(const struct worker *w, struct str id)
 {
 	char hash[NAME_HASH_CHARS + 1];
 	uint64_t n;
@@ -123,14 +123,14 @@ mqtt_set_home_key(struct mqtt_siblings *all, struct str key)
 bool
 mqtt_is_home(const struct mqtt_broker *b, struct str id)
 {
-	return (mqtt_home(mqtt_worker(b), id) == b->index);
+	return (mqtt_session_worker(mqtt_worker(b), id) == b->index);
 }
 
 int
 mqtt_pass_review(struct mqtt_tenant *t, const char *id)
 {
 	struct worker *w = mqtt_worker(t->broker);
-	struct local_session m = { .to = mqtt_home(w, str_of(id)), .account = t->account, .id = strdup(id) };
+	struct local_session m = { .to = mqtt_session_worker(w, str_of(id)), .account = t->account, .id = strdup(id) };
 
 	if (m.id != NULL && local_say(&w->main, LOCAL_MQTT_REVIEW, &m, sizeof(m)))
 		return (0);

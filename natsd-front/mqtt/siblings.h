@@ -7,10 +7,10 @@
 struct mqtt_siblings *mqtt_siblings_new(unsigned nworkers); /* NULL: no memory */
 void mqtt_siblings_free(struct mqtt_siblings *);	    /* NULL is fine */
 
-/* mqtt_home - the worker that has the session of this client ID, in every account. */
-unsigned mqtt_home(const struct worker *, struct str id);
+/* mqtt_session_worker - the worker that has the session of this client ID, in every account. */
+unsigned mqtt_session_worker(const struct worker *, struct str id);
 
-/* These get and set the hash key of mqtt_home().  The next front sets it before its workers run, so
+/* These get and set the hash key of mqtt_session_worker().  The next front sets it before its workers run, so
  * that sessions keep their workers.  Setting returns 0, or -1 for a wrong length. */
 struct str mqtt_home_key(const struct mqtt_siblings *);
 int mqtt_set_home_key(struct mqtt_siblings *, struct str);

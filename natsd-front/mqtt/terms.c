@@ -114,7 +114,7 @@ list_revocations(struct mqtt_agent *a)
 {
 	int rc = 0;
 
-	a->users_claimed = claimed_of(&a->conn.worker->shared->accounts, a->conn.account);
+	a->users_claimed = account_hold_claims(&a->conn.worker->shared->accounts, a->conn.account);
 	for (size_t i = 0; a->users_claimed != NULL && i < a->users_claimed->claims.revocations.n; i++) {
 		struct revocation *r = &a->users_claimed->claims.revocations.at[i];
 
@@ -197,7 +197,7 @@ look_up_mappings(struct mqtt_agent *a)
 	    settings_account(w->settings, str_of(a->conn.account->name));
 
 	claimed_release(a->claimed);
-	a->claimed = claimed_of(&w->shared->accounts, a->conn.account);
+	a->claimed = account_hold_claims(&w->shared->accounts, a->conn.account);
 	if (a->claimed != NULL)
 		a->limits.mappings = a->claimed->mappings;
 	else

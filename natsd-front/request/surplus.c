@@ -23,7 +23,7 @@ static int64_t
 connection_limit(struct worker *w, const struct account *a)
 {
 	const struct account_settings *configured = settings_account(w->settings, str_of(a->name));
-	struct claimed *claimed = claimed_of(&w->shared->accounts, a);
+	struct claimed *claimed = account_hold_claims(&w->shared->accounts, a);
 	int64_t limit = configured != NULL ? configured->max_conns : -1;
 
 	if (claimed != NULL)
@@ -97,7 +97,7 @@ sweep_step(struct helper_job *job, struct worker *w)
 		helpers_return(w->shared->helpers, job);
 		return;
 	}
-	if (atomic_exchange(&s->account->sweeps_wanted, 0) > 1)
+	if (atomic_exchange(&s->account->surplus_checks_wanted, 0) > 1)
 		sweep_start(w, s->account);
 	sweep_free(job);
 }
@@ -108,10 +108,10 @@ sweep_start(struct worker *w, struct account *a)
 {
 	struct sweep *s;
 
-	if (a->conns == 0 || surplus_of(w, a) == 0 || a->sweeps_wanted++ != 0)
+	if (a->conns == 0 || surplus_of(w, a) == 0 || a->surplus_checks_wanted++ != 0)
 		return;
 	if ((s = malloc(sizeof(*s))) == NULL) {
-		a->sweeps_wanted = 0;
+		a->surplus_checks_wanted = 0;
 		return;
 	}
 	*s = (struct sweep){ .job = { .done = sweep_step, .drop = sweep_free }, .account = a,

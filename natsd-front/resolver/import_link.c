@@ -48,17 +48,17 @@ links_free(struct links *l)
 }
 
 void
-link_free_retired(struct entry *e)
+entry_free_old_imports(struct entry *e)
 {
 	links_free(e->retired);
 	e->retired = NULL;
 }
 
 void
-link_free_all(struct entry *e)
+entry_free_imports(struct entry *e)
 {
 	links_free(e->links);
-	link_free_retired(e);
+	entry_free_old_imports(e);
 }
 
 /* ---- who may import what ---- */
@@ -254,7 +254,7 @@ links_new(struct entry *e, struct claimed *c)
 }
 
 void
-link_step(struct entry *e)
+entry_resolve_imports(struct entry *e)
 {
 	struct local_account m = { .imports = NULL };
 	struct links *next = NULL;
@@ -282,22 +282,22 @@ link_step(struct entry *e)
 }
 
 void
-link_busy(struct resolver *r)
+resolve_pending_imports(struct resolver *r)
 {
 	struct entry *e;
 
 	/* Exporters last: when the workers have confirmed theirs, their importers are done too. */
 	TAILQ_FOREACH(e, &r->busy, link)
 		if (!e->imported)
-			link_step(e);
+			entry_resolve_imports(e);
 	TAILQ_FOREACH(e, &r->busy, link)
-		link_step(e);
+		entry_resolve_imports(e);
 }
 
 /* ---- when to link ---- */
 
 void
-link_again(struct entry *e)
+entry_imports_outdated(struct entry *e)
 {
 	e->relink = true;
 	entry_touch(e);
@@ -313,12 +313,12 @@ imports_from(const struct claimed *c, const struct entry *exporter)
 }
 
 void
-link_claims_changed(struct entry *e)
+entry_claims_changed(struct entry *e)
 {
 	const struct claimed *c = entry_claimed(e);
 	struct entry *other;
 
-	link_again(e);
+	entry_imports_outdated(e);
 	for (size_t i = 0; c != NULL && i < c->claims.nimports; i++)
 		if ((other = load_want(e->resolver, c->claims.imports[i].account)) != NULL)
 			other->imported = true;
@@ -326,11 +326,11 @@ link_claims_changed(struct entry *e)
 		return;
 	NAME_LIST_FOREACH(other, &e->resolver->entries)
 		if (imports_from(entry_claimed(other), e))
-			link_again(other);
+			entry_imports_outdated(other);
 }
 
 bool
-link_waits(const struct entry *e)
+entry_awaits_exporter(const struct entry *e)
 {
 	const struct claimed *c = entry_claimed(e);
 

@@ -109,12 +109,12 @@ replace(struct entry *e, struct claimed *c)
 	e->lacks_storage = false;
 	if ((why = shortage(e, &limits)) != NULL)
 		refuse_limits(e, &limits, why);
-	claimed_replace(all, e->account, c);
+	account_set_claims(all, e->account, c);
 	account_table_set_limits(all->table, e->account->id, &limits);
 	if (e->resolver->o->jetstream)
 		e->js_until = mono_add_ms(mono_now(), JS_WAIT_MS);
 	entry_tell_workers(e, LOCAL_CLAIMS, (struct local_account){ .cid = 0 });
-	link_claims_changed(e);
+	entry_claims_changed(e);
 }
 
 int
@@ -244,6 +244,6 @@ resolver_report(struct resolver *r, enum local_type type, const struct local_acc
 	if (type == LOCAL_REVIEWED && --e->reviews == 0 && e->cids.len > 0)
 		trim_connections(e);
 	if (e->reviews == 0)
-		link_free_retired(e);
+		entry_free_old_imports(e);
 	entry_touch(e);
 }

@@ -51,7 +51,7 @@ entry_free(struct entry *e)
 {
 	drop_all(e->waiting);
 	lookup_cancel(e->http);
-	link_free_all(e);
+	entry_free_imports(e);
 	buf_free(&e->cids);
 	free(e->token);
 	free(e->deletion);
@@ -124,10 +124,10 @@ on_turn(evutil_socket_t fd, short what, void *arg)
 		return;
 	TAILQ_FOREACH(e, &r->busy, link)
 		load_step(e);
-	link_busy(r);
+	resolve_pending_imports(r);
 	for (e = TAILQ_FIRST(&r->busy); e != NULL; e = next) {
 		next = TAILQ_NEXT(e, link);
-		if (!entry_is_loading(e) && e->reviews == 0 && !link_waits(e))
+		if (!entry_is_loading(e) && e->reviews == 0 && !entry_awaits_exporter(e))
 			settle(r, e);
 	}
 	if (!TAILQ_EMPTY(&r->busy) && !evtimer_pending(r->turn, NULL))
@@ -183,7 +183,7 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 	store_expire(r);
 	NAME_LIST_FOREACH(e, &r->entries)
 		if (e->relink_at != 0 && e->relink_at <= jwt_now())
-			link_again(e);
+			entry_imports_outdated(e);
 	if (r->o->resolver == RESOLVER_FULL && mono_diff_ns(now, r->synced) >= interval) {
 		r->synced = now;
 		(void)claims_ask(r->setup.shared, ERRAND_PACK, STR_NONE,
@@ -206,7 +206,7 @@ want_known(struct account *a, void *resolver)
 		return;
 	e->has_streams |= account_table_limits(r->setup.shared->accounts.table, a->id, &limits) && limits.enabled;
 	/* resolves its imports again, since a reload may have changed which accounts are trusted */
-	link_again(e);
+	entry_imports_outdated(e);
 }
 
 void
@@ -296,7 +296,7 @@ resolver_free(struct resolver *r)
 	drop_all(r->held);
 	NAME_LIST_FOREACH(e, &r->entries) {
 		if (e->account != NULL)
-			claimed_replace(&r->setup.shared->accounts, e->account, NULL);
+			account_set_claims(&r->setup.shared->accounts, e->account, NULL);
 		entry_free(e);
 	}
 	name_list_free(&r->entries);

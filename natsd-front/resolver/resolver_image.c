@@ -46,5 +46,5 @@ resolver_unpack(struct resolver *r, const struct image_account *a)
 void
 resolver_link_unpacked(struct resolver *r)
 {
-	link_busy(r);
+	resolve_pending_imports(r);
 }

@@ -135,14 +135,14 @@ void install_stored(struct entry *);
 void uninstall(struct entry *);
 
 /* import_link.c.  These resolve an account's imports against the exports of other accounts. */
-void link_claims_changed(struct entry *);
-void link_again(struct entry *);
-void link_step(struct entry *);
+void entry_claims_changed(struct entry *);
+void entry_imports_outdated(struct entry *);
+void entry_resolve_imports(struct entry *);
 /* resolves the imports, where that is due, of all accounts with work under way */
-void link_busy(struct resolver *);
-bool link_waits(const struct entry *); /* an account that it imports from is still being loaded */
-void link_free_retired(struct entry *);
-void link_free_all(struct entry *);
+void resolve_pending_imports(struct resolver *);
+bool entry_awaits_exporter(const struct entry *); /* an account that it imports from is still being loaded */
+void entry_free_old_imports(struct entry *);
+void entry_free_imports(struct entry *);
 
 /* store.c.  store_scan reads all stored JWTs, and calls resolver_scanned(), now or later. */
 void store_scan(struct resolver *);

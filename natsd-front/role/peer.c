@@ -344,9 +344,9 @@ peer_account_changed(struct worker *w, uint32_t account)
 void
 peer_leaf_news(struct worker *w, struct account *a, uint32_t what)
 {
-	if (a->leaf_news != what)
+	if (a->reported_leaf_state != what)
 		tell_account(w, a->id, what);
-	a->leaf_news = what;
+	a->reported_leaf_state = what;
 }
 
 /* An earlier front may have reported a remote as cut off that is no longer configured. */
@@ -355,8 +355,8 @@ repeat_leaf_news(struct account *a, void *arg)
 {
 	struct worker *w = arg;
 
-	if (a->leaf_news != 0)
-		tell_account(w, a->id, a->leaf_news);
+	if (a->reported_leaf_state != 0)
+		tell_account(w, a->id, a->reported_leaf_state);
 	else if (w->shared->restarted && w->shared->links != NULL)
 		tell_account(w, a->id, FRAME_ACCOUNT_LINKED);
 }

@@ -14,7 +14,7 @@ struct pass { /* one walk over the interest of the accounts that a route carries
 };
 
 bool
-route_shows_origin(const struct route *r, struct str origin)
+route_supports_origin(const struct route *r, struct str origin)
 {
 	return (origin.n != 0 && (str_eq(origin, STR("_")) ? route_facts(r)->reads_unnamed
 	    : route_facts(r)->reads_origins));
@@ -32,7 +32,7 @@ static void
 write_line(struct route *r, const struct worker *by, const struct interest_key *k, uint64_t weight)
 {
 	struct link_sub line = { .subject = k->subject, .queue = k->queue, .weight = weight };
-	bool of_leaf = route_shows_origin(r, k->origin);
+	bool of_leaf = route_supports_origin(r, k->origin);
 
 	if (of_leaf && (weight != 0 || route_facts(r)->reads_origin_in_unsub))
 		line.origin = k->origin;
@@ -55,7 +55,7 @@ announce_change(void *cluster, const struct interest_change *c)
 
 		if (r == NULL)
 			continue;
-		weight = route_shows_origin(r, c->key.origin) ? c->of_origin.by[INTEREST_LEAF]
+		weight = route_supports_origin(r, c->key.origin) ? c->of_origin.by[INTEREST_LEAF]
 							: weight_without_origin(r, &c->all, unnamed);
 		if (c->key.queue.n != 0 || weight == 0 || (int64_t)weight == c->delta)
 			write_line(r, c->by, &c->key, weight);
@@ -71,7 +71,7 @@ pass_entry(void *arg, const struct interest_key *k, const struct interest_counts
 
 	if (k->origin.n == 0)
 		weight = weight_without_origin(p->route, counts, interest_unnamed(p->route->cluster->links, *k, counts));
-	else if (route_shows_origin(p->route, k->origin))
+	else if (route_supports_origin(p->route, k->origin))
 		weight = counts->by[INTEREST_LEAF];
 	if (weight != 0 && (verdict = p->verdict(p, k->subject)) != 0)
 		write_line(p->route, p->route->cluster->w, k, verdict > 0 ? weight : 0);

@@ -105,7 +105,7 @@ write_msg(struct delivery *d, struct sub *outlet)
 		discard(d->w, DISCARD_LINK_DENIED, d->account, msg_to(d->msg));
 		return (-1);
 	}
-	if (from != NULL && route_shows_origin(r, from->cluster))
+	if (from != NULL && route_supports_origin(r, from->cluster))
 		form.origin = from->cluster;
 	if (route_facts(r)->place.dedicated == NULL)
 		form.account = str_of(d->account->name);

@@ -462,7 +462,7 @@ enum keeping route_keeping(const struct conn *);
 /* ---- announce_interest.c ---- */
 
 /* Any worker may call these two. */
-bool route_shows_origin(const struct route *, struct str leaf_cluster);
+bool route_supports_origin(const struct route *, struct str leaf_cluster);
 void announce_change(void *cluster, const struct interest_change *);
 
 /*

@@ -60,7 +60,7 @@ need_behind(const struct target *t)
  * address leads to several servers.
  */
 static bool
-has_begun_a_pool(const struct target *t)
+has_incomplete_pool(const struct target *t)
 {
 	const struct route *r;
 
@@ -88,7 +88,7 @@ seeks_behind_balancer(const struct target *t)
 static bool
 is_needed(const struct target *t)
 {
-	if (has_begun_a_pool(t) || seeks_behind_balancer(t) ||
+	if (has_incomplete_pool(t) || seeks_behind_balancer(t) ||
 	    (cluster_roster(t->cluster)->members == NULL && !is_address(t->url.host)))
 		return (true);
 	if (t->sightings.n == 0)
@@ -109,7 +109,7 @@ on_resolved(struct dial *d)
 
 	sightings_set_addresses(&t->sightings, buf_str(&d->untried));
 	if (t->sightings.n == 0 || seeks_behind_balancer(t) ||
-	    (need_behind(t) != NEED_MORE_ROUTES && has_begun_a_pool(t)))
+	    (need_behind(t) != NEED_MORE_ROUTES && has_incomplete_pool(t)))
 		return;
 	if (t->failures == 0 && need_behind(t) == NEED_MORE_ROUTES)
 		least = NEED_MORE_ROUTES;

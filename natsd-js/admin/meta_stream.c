@@ -145,7 +145,7 @@ plan(struct api_call *c, struct assignment *as, const struct assignment *old)
 	if (retained && !d->set && !consumers_have_followed(call_asset(c, STR_NONE), to, &as->group.peers))
 		desire(c->js->cluster, as, as->group.peers, as->group.cluster);
 	if (d->set && (moved || scaled || retained))
-		desire_save_origin(as, old);
+		desired_save_old_placement(as, old);
 	if (d->set && retained && d->origin.retention.n == 0)
 		d->origin.retention = str_of(retention_names[from->retention]);
 	as->group.scale_up &= d->set;
@@ -236,7 +236,7 @@ vacate(struct api_call *c, const struct assignment *old, const struct move_reque
 	if (!place_anywhere(c->js->cluster, &p))
 		return (placement_refuse(&p, &c->why));
 	desire(c->js->cluster, &as, p.peers, p.cluster);
-	desire_save_origin(&as, old);
+	desired_save_old_placement(&as, old);
 	as.group.desired.move = true;
 	return (propose_for(c, OP_UPDATE_STREAM, &as));
 }

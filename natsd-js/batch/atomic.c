@@ -143,7 +143,7 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 	}
 	/* Check for a full disk here: the store would not refuse the message, since an open batch
 	 * is saved as the stream's key-value state. */
-	if (lane_withholds(p->stream->lane, USE_MESSAGE)) {
+	if (lane_lacks_space_for(p->stream->lane, USE_MESSAGE)) {
 		(void)publish_refuse(p, API_INSUFFICIENT_RESOURCES);
 		return (abandon(b, "incomplete"));
 	}

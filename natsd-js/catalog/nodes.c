@@ -132,7 +132,7 @@ describe(struct node *n, struct json_value server, struct json_value js)
 		n->plain = !(pick_u64(server, "flags") & CAPABLE_OF_CONSUMER_EXTENSIONS);
 		n->ignores_offers = !(pick_u64(server, "flags") & CAPABLE_OF_ADOPTING);
 		n->cannot_reconcile = !(pick_u64(server, "flags") & CAPABLE_OF_RECONCILING);
-		n->cannot_learn = !(pick_u64(server, "flags") & CAPABLE_OF_LEARNING);
+		n->cannot_be_learner = !(pick_u64(server, "flags") & CAPABLE_OF_LEARNING);
 		n->purges_literally = (pick_u64(server, "flags") & CAPABLE_OF_LITERAL_PURGES) != 0;
 	}
 	arena_free(&before);

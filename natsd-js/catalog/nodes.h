@@ -25,7 +25,7 @@ struct node {
 	bool cannot_reconcile;
 	/* The server cannot fetch a stream's messages as a non-voting learner, only as a full
 	 * member. */
-	bool cannot_learn;
+	bool cannot_be_learner;
 	/* The server understands LITERAL_HEADER, which makes `*` and `>` in the subject of a
 	 * roll-up ordinary tokens instead of wildcards. */
 	bool purges_literally;

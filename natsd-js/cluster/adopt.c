@@ -128,7 +128,7 @@ adopt_if_assigned(struct js_stream *s)
 	/* The stream or one of its consumers may be an orphan. */
 	orphans_review_in(s->js->cluster, 0);
 	if (a != NULL)
-		refetch_adopt(a);
+		refetch_recreate_replica(a);
 	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))
 		log_warn("JetStream stream " STREAM_FMT " is from outside the cluster, and is not served "
 		    "until the cluster assigns it to this server, as it does when it is created here with one replica", STREAM_ARG(s));
@@ -258,7 +258,7 @@ register_if_stray(struct js_consumer *c)
 		(keeps_its_state(c->js->cluster, c) ? offer_consumer : register_consumer)(c->js->cluster, c);
 	}
 	c->js->cluster->control->has_strays = true;
-	c->js->cluster->control->strays_await_stream |= js_stream_is_busy(c->stream);
+	c->js->cluster->control->unassigned_await_stream |= js_stream_is_busy(c->stream);
 }
 
 /* Asks the meta leader to assign the local consumers that have no assignment.  A running pass may
@@ -266,11 +266,11 @@ register_if_stray(struct js_consumer *c)
 void
 host_register_strays(struct cluster *cl)
 {
-	cl->control->strays_await_stream = cl->control->has_strays = false;
-	if (pass_is_running(cl, PASS_STRAYS))
-		cl->control->passes[PASS_STRAYS].ops.end = host_register_strays;
+	cl->control->unassigned_await_stream = cl->control->has_strays = false;
+	if (pass_is_running(cl, PASS_UNASSIGNED_CONSUMERS))
+		cl->control->passes[PASS_UNASSIGNED_CONSUMERS].ops.end = host_register_strays;
 	else
-		pass_begin(cl, PASS_STRAYS, (struct pass_ops){ .consumer = register_if_stray });
+		pass_begin(cl, PASS_UNASSIGNED_CONSUMERS, (struct pass_ops){ .consumer = register_if_stray });
 }
 
 /* ---- deleting Raft logs that no stream or consumer uses ---- */

@@ -102,7 +102,7 @@ on_tick(struct timer *t)
 	if (cl->has_new_names)
 		STEPS_UNIT(restart_state_save(cl, false));
 	watch_fitness(cl);
-	switched_tend(cl);
+	switched_check_streams_fetched(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 0)
 		resign_if_stuck(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 2)
@@ -115,7 +115,7 @@ on_tick(struct timer *t)
 		host_retry(cl);
 	if (cl->was_current && cl->js->now >= cl->control->orphans_at && !pass_is_running(cl, PASS_ORPHANS))
 		orphans_review(cl);
-	if (cl->control->has_returned && cl->control->ticks % TICKS_PER_SECOND == 0)
+	if (cl->control->back_from_evacuation && cl->control->ticks % TICKS_PER_SECOND == 0)
 		repair_offer_return(cl);
 	if (cl->js->now >= cl->groups.prune_at)
 		host_prune_groups(cl);
@@ -219,9 +219,9 @@ cluster_owes_output(const struct cluster *cl)
 void
 cluster_leave(struct cluster *cl)
 {
-	if (cl->control->leaves_by != 0)
+	if (cl->control->shutdown_deadline != 0)
 		return;
-	cl->control->leaves_by = cl->js->now + NS_PER_S;
+	cl->control->shutdown_deadline = cl->js->now + NS_PER_S;
 	pass_begin(cl, PASS_LEAVE, (struct pass_ops){ .replica = replica_leave });
 }
 
@@ -238,7 +238,7 @@ cluster_is_leaving(const struct cluster *cl)
 	struct group *g;
 
 	if (pass_is_running(cl, PASS_LEAVE) ||
-	    (js->now < cl->control->leaves_by && (withdrawal_is_pending(js, js->withdrawal) || js->queue_count > 0)))
+	    (js->now < cl->control->shutdown_deadline && (withdrawal_is_pending(js, js->withdrawal) || js->queue_count > 0)))
 		return (true);
 	if (hub_has_ended(js->hub, ROLE_RAFT))
 		return (false);
@@ -252,9 +252,9 @@ void
 cluster_take_frame(struct cluster *cl, const struct frame_group *f)
 {
 	if (cl->js->has_unproven_name && f->id == cl->meta.id && (f->verb == GROUP_STATUS || f->verb == GROUP_FOREIGN))
-		meta_judge_name(cl, f->verb == GROUP_FOREIGN);
+		meta_handle_name_check(cl, f->verb == GROUP_FOREIGN);
 	if (f->verb == GROUP_OTHER_HISTORY && f->id == cl->meta.id)
-		foreign_take_report(cl, f);
+		foreign_cluster_detected(cl, f);
 	if (f->verb == GROUP_CONTACTS)
 		nodes_take_contacts(cl, f->data);
 	if (f->verb == GROUP_MEASURES)

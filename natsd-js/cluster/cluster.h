@@ -27,7 +27,7 @@ struct js_consumer;
 struct replica;
 
 enum pass_kind {
-	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_FITNESS, PASS_STRAYS, PASS_LOGS,
+	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_FITNESS, PASS_UNASSIGNED_CONSUMERS, PASS_LOGS,
 	PASS_USAGE, PASS_RETRY, PASS_CONSUMER_SETS, PASS_RETURN, PASS_LEAVE, PASS_KINDS
 };
 
@@ -89,16 +89,16 @@ struct control {
 	int64_t orphans_at;
 	/* A stream still excludes this server because of an evacuation before its restart, so the
 	 * meta leader is to be told that it is back (repair_offer_return). */
-	bool has_returned;
+	bool back_from_evacuation;
 	/* During a shutdown, the deadline for requests that are still on their way; otherwise 0. */
-	int64_t leaves_by;
+	int64_t shutdown_deadline;
 	/* The meta log was lost, and some streams that are not loaded have yet to be marked on disk
 	 * as having lost it (replica_mark_meta_loss). */
 	bool has_unmarked_streams;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
 	/* Consumers without an assignment could not be registered yet, because their stream was
 	 * busy. */
-	bool strays_await_stream;
+	bool unassigned_await_stream;
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
@@ -172,9 +172,9 @@ void cluster_take_frame(struct cluster *, const struct frame_group *);
 /* ---- meta.c ---- */
 
 void meta_open(struct cluster *);
-/* meta_judge_name - handles natsd-raft's finding on whether the stored meta log was written under
+/* meta_handle_name_check - handles natsd-raft's finding on whether the stored meta log was written under
  * another server name (IDENTITY_UNPROVEN).  If it was, this server does not join the cluster. */
-void meta_judge_name(struct cluster *, bool is_foreign);
+void meta_handle_name_check(struct cluster *, bool is_foreign);
 void meta_free(struct cluster *);
 void meta_configure(struct cluster *);
 /* meta_unpack - decompresses into the cluster's `unpacked` buffer.  The result is empty if the
@@ -245,7 +245,7 @@ void denials_forward(struct cluster *, struct js_account *, struct str reply);
 /* foreign_report_no_streams - tells natsd-raft if the cluster has no streams.  Called after the meta
  * log was applied. */
 void foreign_report_no_streams(struct cluster *);
-void foreign_take_report(struct cluster *, const struct frame_group *);
+void foreign_cluster_detected(struct cluster *, const struct frame_group *);
 /* foreign_forget - forgets any separately founded cluster.  Called when the meta log is lost. */
 void foreign_forget(struct cluster *);
 /* foreign_leader - the name of the meta leader of a connected, separately founded cluster; empty if

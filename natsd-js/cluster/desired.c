@@ -30,7 +30,7 @@ desire(struct cluster *cl, struct assignment *as, struct peers target, struct st
 }
 
 void
-desire_save_origin(struct assignment *as, const struct assignment *old)
+desired_save_old_placement(struct assignment *as, const struct assignment *old)
 {
 	struct desired *d = &as->group.desired;
 
@@ -44,7 +44,7 @@ desire_save_origin(struct assignment *as, const struct assignment *old)
 }
 
 void
-desire_without(struct cluster *cl, struct assignment *as, const struct peers *gone)
+desired_drop_peers(struct cluster *cl, struct assignment *as, const struct peers *gone)
 {
 	struct membership *m = &as->group;
 	struct peers target = m->desired.peers;
@@ -100,7 +100,7 @@ remap(struct cluster *cl, const struct assignment *stream, struct assignment as,
 	kept.n = kept.n < n ? kept.n : n;
 	(void)place_among(cl, m, *membership_target(m), &kept, n);
 	desire(cl, &as, kept, m->desired.set ? m->desired.cluster : m->cluster);
-	desire_without(cl, &as, gone);
+	desired_drop_peers(cl, &as, gone);
 	if (config.num_replicas != 0)
 		config.num_replicas = consumer_replicas(&config, stream->stream_config);
 	as.consumer_config = &config;

@@ -69,7 +69,7 @@ track_conflict(struct cluster *cl, uint64_t server)
  * without a meta leader; the conflict is then recorded under one of its servers that is not in our
  * group. */
 void
-foreign_take_report(struct cluster *cl, const struct frame_group *f)
+foreign_cluster_detected(struct cluster *cl, const struct frame_group *f)
 {
 	bool other_has_streams = f->term != 0;
 	uint64_t leader = f->index, stranger = 0;

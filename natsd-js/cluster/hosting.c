@@ -52,10 +52,10 @@ host_count_consumers(struct asset *stream)
 	r->log.lacks_consumers = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
 	/* This server has fallen behind with the meta log, so it must ask the stream's members
 	 * again whether they know consumers that it does not. */
-	if (r->log.counted_in != stream->cluster->currency && !stream->cluster->current)
+	if (r->log.consumers_counted_epoch != stream->cluster->currency && !stream->cluster->current)
 		r->log.consumers_agreed_term = 0;
-	r->log.counted_in = stream->cluster->currency;
-	r->log.counted_at = stream->cluster->meta.applied.index;
+	r->log.consumers_counted_epoch = stream->cluster->currency;
+	r->log.consumers_counted_index = stream->cluster->meta.applied.index;
 	if (replica_has_log(r) && r->duty == DUTY_LEAD && retention_lacks_consumers(r->stream))
 		replica_due(r, r->stream->js->now);
 	if (before && !retention_lacks_consumers(r->stream) && r->stream->retention_waited)
@@ -352,7 +352,7 @@ update_stream(struct asset *a, struct js_stream *s)
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	result = follow(s->replica, a);
-	if (a->restoring && a->cluster->control->strays_await_stream)
+	if (a->restoring && a->cluster->control->unassigned_await_stream)
 		host_register_strays(a->cluster);
 	return (noted && !note_orders_config(s->replica) ? RESULT_AGAIN : result);
 }
@@ -418,7 +418,7 @@ settle_unassigned(struct asset *a, struct js_stream *s)
 
 	if (r->log.tenure == TENURE_ENDING)
 		return ((result = orphans_release(s)) == RESULT_OK ? RESULT_AGAIN : result);
-	if ((verdict = tombstones_verdict(r)) != NULL)
+	if ((verdict = tombstones_deletion_reason(r)) != NULL)
 		return (bury(a, s, verdict));
 	orphans_suspect(r);
 	if (!asset_is_here(a))
@@ -472,7 +472,7 @@ settle_stream(struct asset *a)
 		walk_reset(&a->unsettling);
 		return (RESULT_AGAIN);
 	}
-	return (s->replica != NULL && refetch_discards(s->replica, a) ? discard_offline(a, s) : update_stream(a, s));
+	return (s->replica != NULL && refetch_should_discard(s->replica, a) ? discard_offline(a, s) : update_stream(a, s));
 }
 
 /* ---- consumers ---- */
@@ -560,7 +560,7 @@ settle_consumer(struct asset *a)
 		consumer_at_work(c, WORK_APPLY);
 	if ((result = may_change(of_stream->stream, a->applied)) != RESULT_OK)
 		return (result);
-	if (c == NULL && a->applied != NULL && asset_is_here(a) && lane_withholds(of_stream->stream->lane, USE_PROGRESS))
+	if (c == NULL && a->applied != NULL && asset_is_here(a) && lane_lacks_space_for(of_stream->stream->lane, USE_PROGRESS))
 		return (WAIT_ROOM);
 	if (c != NULL && is_ahead(c->replica, a))
 		return (WAIT_PEER);

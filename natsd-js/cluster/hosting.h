@@ -28,9 +28,9 @@ void host_prune_groups(struct cluster *);
 void host_retry(struct cluster *);
 void host_register_strays(struct cluster *);
 
-/* switched_tend - checks in each tick whether the streams of a replaced nats-server have all been
+/* switched_check_streams_fetched - checks in each tick whether the streams of a replaced nats-server have all been
  * fetched. */
-void switched_tend(struct cluster *);
+void switched_check_streams_fetched(struct cluster *);
 
 /* host_delete_orphan - deletes a local stream that has no assignment.  Returns 0, or -1 with the
  * reason in the api_failure. */
@@ -72,9 +72,9 @@ void orphans_review_in(struct cluster *, int64_t ns);
 void orphans_suspect(struct replica *stream);
 bool orphans_include(const struct js_stream *);
 
-/* orphans_spare - called before a meta log entry deletes the stream.  A local copy that is already
+/* orphans_exempt_from_deletion - called before a meta log entry deletes the stream.  A local copy that is already
  * declared an orphan (kept on disk, but out of service) survives the deletion. */
-void orphans_spare(const struct asset *stream);
+void orphans_exempt_from_deletion(const struct asset *stream);
 
 /* orphans_may_adopt - whether a stream newly assigned here may take over the data of an orphan, an
  * unassigned local stream of the same name.

@@ -67,14 +67,14 @@ void membership_rename(struct assignment *, unsigned replicas);
 /* ---- desired.c ---- */
 
 /* desire - records in the assignment that the stream or consumer is to migrate to `target`.
- * desire_save_origin - saves the placement of `old`, the assignment before the change, so that the
+ * desired_save_old_placement - saves the placement of `old`, the assignment before the change, so that the
  * migration can be cancelled. */
 void desire(struct cluster *, struct assignment *, struct peers target, struct str cluster);
-void desire_save_origin(struct assignment *, const struct assignment *old);
+void desired_save_old_placement(struct assignment *, const struct assignment *old);
 
-/* desire_without - makes the migration that desire() has recorded drop these servers at once,
+/* desired_drop_peers - makes the migration that desire() has recorded drop these servers at once,
  * without copying their data first. */
-void desire_without(struct cluster *, struct assignment *, const struct peers *);
+void desired_drop_peers(struct cluster *, struct assignment *, const struct peers *);
 
 void desired_take_report(struct asset *, struct json_value);
 /* consumers_follow_stream - reassigns a stream's consumers to match its servers; over several turns

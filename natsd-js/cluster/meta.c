@@ -103,7 +103,7 @@ track_evacuation(struct asset *a, const struct assignment *next)
 
 	a->was_evacuated = next != NULL && peers_has(&next->group.excluded, cl->self) &&
 	    (a->was_evacuated || (!cl->was_current && hub_life(cl->js->hub) == 1));
-	cl->control->has_returned |= a->was_evacuated;
+	cl->control->back_from_evacuation |= a->was_evacuated;
 }
 
 static void
@@ -116,7 +116,7 @@ replace(struct asset *a, struct assignment *as)
 	if (as == NULL && a->applied != NULL)
 		asset_set_removed(a, true);
 	asset_apply(a, as);
-	refetch_adopt(a);
+	refetch_recreate_replica(a);
 }
 
 /*
@@ -186,7 +186,7 @@ static void
 apply_removal(struct asset *a, struct assignment *as)
 {
 	if (continues_stream(a, as)) {
-		orphans_spare(a);
+		orphans_exempt_from_deletion(a);
 		tombstones_record_deletion(a);
 	}
 	if (a->applied != NULL && (a->parent == NULL || !is_superseded(a, as))) {
@@ -302,7 +302,7 @@ static void
 begin_ending(struct asset *a, struct assignment *successor)
 {
 	if (a->parent == NULL && a->cluster->meta.continued_to == a->cluster->meta_index && !a->cluster->control->has_lost_log) {
-		orphans_spare(a);
+		orphans_exempt_from_deletion(a);
 		tombstones_record_deletion(a);
 	}
 	asset_unsettle(a);
@@ -624,7 +624,7 @@ meta_open(struct cluster *cl)
 }
 
 void
-meta_judge_name(struct cluster *cl, bool is_foreign)
+meta_handle_name_check(struct cluster *cl, bool is_foreign)
 {
 	struct jetstream *js = cl->js;
 

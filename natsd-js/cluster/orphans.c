@@ -69,7 +69,7 @@ review_unassigned(struct replica *r)
 {
 	struct assignment names = { .account = r->stream->account->name, .stream = r->stream->name };
 
-	if (tombstones_verdict(r) != NULL) {
+	if (tombstones_deletion_reason(r) != NULL) {
 		asset_unsettle(asset_get(r->cluster, &names));
 	} else if (r->log.tenure == TENURE_UNCLEAR && r->log.inquiries >= INQUIRIES) {
 		declare_orphan(r);
@@ -179,7 +179,7 @@ orphans_review(struct cluster *cl)
  * out of service), detaches it from the cluster so that it survives.  An operator has to delete the
  * cluster's stream before a new one of that name can take over the orphan's data. */
 void
-orphans_spare(const struct asset *stream)
+orphans_exempt_from_deletion(const struct asset *stream)
 {
 	const struct js_account *account = asset_account(stream);
 	const struct js_stream *s = account == NULL ? NULL : js_stream_find(account, stream->name);

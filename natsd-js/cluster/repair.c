@@ -72,7 +72,7 @@ replace_in_stream(struct asset *a, const struct peers *gone, unsigned how)
 	desire(a->cluster, &as, p.peers, p.cluster);
 	as.group.desired.scale_down = scale_down;
 	if (how & AT_ONCE)
-		desire_without(a->cluster, &as, gone);
+		desired_drop_peers(a->cluster, &as, gone);
 	else if (p.peers.n < wanted)
 		as.group.excluded = p.avoided;
 	meta_propose(a->cluster, OP_ASSIGN_STREAM, &as);
@@ -93,7 +93,7 @@ replace_in_consumer(struct asset *a, const struct peers *gone, unsigned how)
 		return (false);
 	desire(a->cluster, &as, target, as.group.cluster);
 	if (how & AT_ONCE)
-		desire_without(a->cluster, &as, gone);
+		desired_drop_peers(a->cluster, &as, gone);
 	meta_propose(a->cluster, OP_ASSIGN_CONSUMER, &as);
 	return (true);
 }
@@ -134,7 +134,7 @@ offer_return(struct asset *a)
 	struct cluster *cl = a->cluster;
 	struct json_out j;
 
-	cl->control->has_returned |= a->was_evacuated;
+	cl->control->back_from_evacuation |= a->was_evacuated;
 	if (!a->was_evacuated || a->applied->group.desired.set)
 		return;
 	call_body_begin(cl->js, &j);
@@ -148,7 +148,7 @@ repair_offer_return(struct cluster *cl)
 {
 	if (!cl->was_current || pass_is_running(cl, PASS_RETURN))
 		return;
-	cl->control->has_returned = false;
+	cl->control->back_from_evacuation = false;
 	pass_begin(cl, PASS_RETURN, (struct pass_ops){ .asset = offer_return });
 }
 

@@ -46,7 +46,7 @@ record(struct disk *disk)
 }
 
 void
-switched_tend(struct cluster *cl)
+switched_check_streams_fetched(struct cluster *cl)
 {
 	struct control *c = cl->control;
 

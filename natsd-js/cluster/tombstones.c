@@ -187,7 +187,7 @@ evidence_for(const struct replica *r)
  * recorded move counts only if the present leader has all messages of this copy.  A recorded
  * deletion does not count if the meta log that assigned this copy was lost. */
 const char *
-tombstones_verdict(const struct replica *r)
+tombstones_deletion_reason(const struct replica *r)
 {
 	struct evidence e = evidence_for(r);
 

@@ -40,10 +40,10 @@ void tombstones_record_change(const struct asset *stream, const struct assignmen
  * snapshots. */
 void tombstones_record_arrivals(const struct asset *stream, const struct assignment *next);
 
-/* tombstones_verdict - why a stream's copy without an assignment may be deleted, as text for the
+/* tombstones_deletion_reason - why a stream's copy without an assignment may be deleted, as text for the
  * log; NULL if this server has no evidence.
  * tombstones_ask - asks the other servers for such evidence.  A reply has the copy judged again. */
-const char *tombstones_verdict(const struct replica *);
+const char *tombstones_deletion_reason(const struct replica *);
 void tombstones_ask(struct replica *);
 
 #endif

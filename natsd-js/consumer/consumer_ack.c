@@ -276,7 +276,7 @@ cut_verb(struct str *text, struct str verb)
 static enum result
 may_go_on(const struct js_consumer *c)
 {
-	return (js_stream_holds_consumers(c->stream) ? WAIT_STREAM : lane_may_go_on(c->stream->lane));
+	return (js_stream_pauses_consumers(c->stream) ? WAIT_STREAM : lane_may_go_on(c->stream->lane));
 }
 
 /*

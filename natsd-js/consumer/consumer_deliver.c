@@ -187,7 +187,7 @@ consumer_serve(struct js_consumer *c)
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
 			return (end_slice(c, from));
-		if (lane_withholds(c->stream->lane, USE_PROGRESS)) {
+		if (lane_lacks_space_for(c->stream->lane, USE_PROGRESS)) {
 			consumer_resume(c, WAIT_ROOM);
 			return (WAIT_ROOM);
 		}

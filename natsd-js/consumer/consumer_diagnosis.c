@@ -118,7 +118,7 @@ is_paused(const struct js_consumer *c, struct diagnosis *d)
 static bool
 is_busy(const struct js_consumer *c, struct diagnosis *d)
 {
-	if (js_stream_holds_consumers(c->stream))
+	if (js_stream_pauses_consumers(c->stream))
 		return (diagnose(d, CAUSE_BUSY, 0, "The stream is busy with a long task, such as a purge or a backup."));
 	return (!c->left_known && diagnose(d, CAUSE_BUSY, 0, "The consumer has not finished counting its messages."));
 }

@@ -183,7 +183,7 @@ consumer_count_exactly(struct js_consumer *c)
 	if (result != RESULT_OK || c->order == NULL || consumer_order_is_tended(c))
 		return (result);
 	/* The consumer's timer tends the order, so the caller waits for whatever holds that timer up. */
-	if (js_stream_holds_consumers(c->stream))
+	if (js_stream_pauses_consumers(c->stream))
 		return (WAIT_STREAM);
 	if (c->log->status(c).pauses)
 		return (WAIT_PEER);

@@ -101,7 +101,7 @@ prepare_turn(struct js_consumer *c)
 {
 	enum result result;
 
-	if (js_stream_holds_consumers(c->stream))
+	if (js_stream_pauses_consumers(c->stream))
 		return (WAIT_STREAM);
 	if (c->log->status(c).pauses)
 		return (WAIT_PEER);

@@ -196,9 +196,9 @@ lane_may_go_on(struct lane *l)
 	return (steps_spent() ? RESULT_AGAIN : lane_room(l, 0));
 }
 
-/* lane_withholds - whether the disk is so full that writes of kind `use` wait or are refused. */
+/* lane_lacks_space_for - whether the disk is so full that writes of kind `use` wait or are refused. */
 static inline bool
-lane_withholds(const struct lane *l, enum space_use use)
+lane_lacks_space_for(const struct lane *l, enum space_use use)
 {
 	return (store_rule(l->store, use) != SPACE_GO);
 }

@@ -121,7 +121,7 @@ lacks_space(const struct request *rq)
 	const struct lane *lane = rq->gate != NULL && rq->stream != NULL ? rq->stream->lane : rq->lane;
 
 	return (!(rq->kind & (REQUEST_READS | REQUEST_INGEST)) &&
-	    lane_withholds(lane, (rq->kind & (REQUEST_FREES | REQUEST_REMOVES)) ? USE_REMOVAL : USE_REQUEST));
+	    lane_lacks_space_for(lane, (rq->kind & (REQUEST_FREES | REQUEST_REMOVES)) ? USE_REMOVAL : USE_REQUEST));
 }
 
 static bool

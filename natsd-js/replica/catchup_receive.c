@@ -254,9 +254,9 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 			replica_fail(r, "corrupt stream snapshot detected");
 			return (RESULT_ERROR);
 		}
-		if (r->log.missed_head != 0 && r->log.missed_head < goal->first_seq && replica_rules(r)->unreconciled)
-			goal->first_seq = r->log.missed_head;
-		r->log.missed_head = 0;
+		if (r->log.missing_first_seq != 0 && r->log.missing_first_seq < goal->first_seq && replica_rules(r)->unreconciled)
+			goal->first_seq = r->log.missing_first_seq;
+		r->log.missing_first_seq = 0;
 		if (goal->source_count > 0 && goal->last_seq >= stream_last_seq(r->stream->stored))
 			sources_take_summary(r->stream, goal->sources);
 		must(buf_add_str(&r->log.catchup->note, note_of_summary(goal)));

@@ -48,11 +48,11 @@ write_slice(struct timer *t)
 	if (last || (x->in_pieces && x->text.len > 0))
 		send_text(x, last);
 	if (last)
-		saving_stop(x->replica);
+		consumer_backup_stop(x->replica);
 }
 
 void
-saving_begin(struct replica *r, struct str reply, bool in_pieces)
+consumer_backup_begin(struct replica *r, struct str reply, bool in_pieces)
 {
 	struct saving *x;
 	char *text;
@@ -68,7 +68,7 @@ saving_begin(struct replica *r, struct str reply, bool in_pieces)
 }
 
 void
-saving_stop(struct replica *r)
+consumer_backup_stop(struct replica *r)
 {
 	struct saving *x = r->saving;
 

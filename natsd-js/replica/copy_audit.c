@@ -279,7 +279,7 @@ resolve_difference(struct replica *r, struct audit *a, int64_t now)
 	struct json_out j;
 
 	if (seq > a->last || !replica_may_set_aside(r)) {
-		r->log.missed_head = a->first < stream_first_seq(r->stream->stored) ? a->first : 0;
+		r->log.missing_first_seq = a->first < stream_first_seq(r->stream->stored) ? a->first : 0;
 		refetch_begin(r, a->first);
 		return;
 	}

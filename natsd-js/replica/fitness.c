@@ -510,7 +510,7 @@ resign_meta_if_stuck(const struct replica *r)
 {
 	struct group *meta = &r->cluster->meta;
 	const struct js_stream *s = r->stream;
-	bool refuses = s->replica->log.stage == SYNC_CUT_FAILS || s->lane->failure != NULL || lane_withholds(s->lane, USE_REQUEST);
+	bool refuses = s->replica->log.stage == SYNC_CUT_FAILS || s->lane->failure != NULL || lane_lacks_space_for(s->lane, USE_REQUEST);
 
 	if (is_outranked(r) && (s->requests.parked.count > 0 || refuses) && group_is_elected(meta) &&
 	    s->js->now - MAX(meta->leader_changed_at, r->log.standing.fit_at) > LANE_STALLED_NS)

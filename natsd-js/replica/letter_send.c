@@ -138,7 +138,7 @@ may_go_on(const struct letters *l)
 {
 	struct js_stream *s = l->consumer->stream;
 
-	return (js_stream_holds_consumers(s) ? WAIT_STREAM : lane_may_go_on(s->lane));
+	return (js_stream_pauses_consumers(s) ? WAIT_STREAM : lane_may_go_on(s->lane));
 }
 
 /* A receipt also counts for a delivery that is no letter, because this leader has not found it overdue yet. */

@@ -221,7 +221,7 @@ add_member(const struct step *x)
 	able = peers_common(&wanted, &x->complete);
 	PEERS_FOREACH(id, &wanted)
 		if ((group_peer(&x->r->group, id)->state & PEER_CURRENT) != 0 &&
-		    (keeps_majority || node_of(x->r->cluster, id)->cannot_learn))
+		    (keeps_majority || node_of(x->r->cluster, id)->cannot_be_learner))
 			peers_add(&able, id);
 	if (able.n == 0 && !keeps_majority && peers_common(&wanted, &x->live).n > 0)
 		return (wait_for(x, "catchup", "waiting for catchup to add peer"));

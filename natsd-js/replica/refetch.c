@@ -123,7 +123,7 @@ can_be_replaced(const struct js_stream *s, const struct assignment *as)
 }
 
 void
-refetch_adopt(const struct asset *a)
+refetch_recreate_replica(const struct asset *a)
 {
 	const struct js_account *account = a->parent == NULL && a->applied != NULL ? asset_account(a) : NULL;
 	struct js_stream *s = account == NULL ? NULL : js_stream_find(account, a->name);
@@ -160,7 +160,7 @@ may_discard(const struct replica *r, const struct asset *a)
 /* Whether this unreadable copy is to be deleted now and fetched again.  The conditions are checked
  * once more, because consumers may have been assigned here since the leader was asked. */
 bool
-refetch_discards(const struct replica *r, const struct asset *a)
+refetch_should_discard(const struct replica *r, const struct asset *a)
 {
 	return (r->log.stage == SYNC_DISCARD && may_discard(r, a));
 }

@@ -72,7 +72,7 @@ replica_free(struct replica *r)
 	if (r->consumer == NULL)
 		walk_reset(&r->log.released);
 	letters_stop(r);
-	saving_stop(r);
+	consumer_backup_stop(r);
 	receipts_free(r);
 	r->stream->replica->log.parking -= r->parks;
 	js_signal(r->stream->js, WAIT_PEER);
@@ -273,7 +273,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (r->consumer != NULL) {
 		consumer_set_standby(r->consumer, duty == DUTY_FOLLOW);
 		letters_stop(r);
-		saving_stop(r);
+		consumer_backup_stop(r);
 		if (duty == DUTY_LEAD)
 			letters_resume(r);
 	} else {
@@ -487,7 +487,7 @@ tend(struct replica *r)
 {
 	int64_t now = r->stream->js->now;
 
-	replica_at_work(r, WORK_TIMER);
+	replica_blame_crashes(r, WORK_TIMER);
 	replica_check(r);
 	if (r->consumer == NULL && refetch_tend(r))
 		return;

@@ -137,7 +137,7 @@ struct stream_log {
 	struct name_walk *released;
 	/* A sequence below this copy's first that the leader still has, from which the repair must
 	 * fetch; 0 if none. */
-	uint64_t missed_head;
+	uint64_t missing_first_seq;
 
 	/* The members from `config_note` to `senders` are maintained by the leader. */
 	/* Serial numbers of this leader's last Raft proposals to change the configuration, and to
@@ -190,10 +190,10 @@ struct stream_log {
 	/* How often this server had caught up with or fallen behind the meta log
 	 * (cluster->currency) when it last counted the stream's consumers.  The count is stale if
 	 * that has changed. */
-	uint64_t counted_in;
+	uint64_t consumers_counted_epoch;
 	/* The meta log's applied index when this server last checked that it has all of the
 	 * stream's consumers. */
-	uint64_t counted_at;
+	uint64_t consumers_counted_index;
 	/* The Raft term in which a majority of the stream's members confirmed that they know no
 	 * newer consumer than this server does; 0 if none. */
 	uint64_t consumers_agreed_term;
@@ -301,9 +301,9 @@ replica_rules(const struct replica *stream)
 	return (sync_rules(stream->log.stage));
 }
 
-/* replica_at_work - from now on, a crash of natsd-js is blamed on this stream or consumer. */
+/* replica_blame_crashes - from now on, a crash of natsd-js is blamed on this stream or consumer. */
 static inline void
-replica_at_work(const struct replica *r, enum work work)
+replica_blame_crashes(const struct replica *r, enum work work)
 {
 	if (r->consumer != NULL)
 		consumer_at_work(r->consumer, work);
@@ -524,11 +524,11 @@ void consumer_take_ledger(struct js_consumer *, struct ledger *);
 
 /* ---- consumer_saving.c ---- */
 
-/* saving_begin - starts sending the consumer's state to `reply`, for a backup.  Ignored on a
+/* consumer_backup_begin - starts sending the consumer's state to `reply`, for a backup.  Ignored on a
  * follower, and while an earlier transfer runs.
- * saving_stop - cancels the transfer, if there is one. */
-void saving_begin(struct replica *, struct str reply, bool in_pieces);
-void saving_stop(struct replica *);
+ * consumer_backup_stop - cancels the transfer, if there is one. */
+void consumer_backup_begin(struct replica *, struct str reply, bool in_pieces);
+void consumer_backup_stop(struct replica *);
 
 /* ---- consumer_founding.c ---- */
 
@@ -605,12 +605,12 @@ void refetch_resume(struct replica *, uint64_t from);
  * nothing to do. */
 bool refetch_tend(struct replica *);
 
-/* refetch_discards - whether this offline copy is to be deleted now, because its leader has shown
+/* refetch_should_discard - whether this offline copy is to be deleted now, because its leader has shown
  * that it can replace it.
- * refetch_adopt - called for each applied assignment.  Recreates the replica of an offline copy
+ * refetch_recreate_replica - called for each applied assignment.  Recreates the replica of an offline copy
  * that has lost its stored state. */
-bool refetch_discards(const struct replica *, const struct asset *);
-void refetch_adopt(const struct asset *);
+bool refetch_should_discard(const struct replica *, const struct asset *);
+void refetch_recreate_replica(const struct asset *);
 
 /* ---- replica_check.c ---- */
 

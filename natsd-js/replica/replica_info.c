@@ -212,7 +212,7 @@ take_info_request(struct request *rq, void *replica)
 	struct json_out j;
 
 	if (r->consumer != NULL && pick_bool(question, "saved")) {
-		saving_begin(r, rq->msg.reply, pick_bool(question, "pieces"));
+		consumer_backup_begin(r, rq->msg.reply, pick_bool(question, "pieces"));
 		return;
 	}
 	if (r->consumer != NULL && request_yield(rq, consumer_prepare_info(r->consumer)))

@@ -392,7 +392,7 @@ apply(struct group *g, const struct log_item *item)
 		return (RESULT_ERROR);
 	if (sync_is_cutting(r->log.stage))
 		return (WAIT_STREAM);
-	replica_at_work(r, WORK_APPLY);
+	replica_blame_crashes(r, WORK_APPLY);
 	replica_changed(r);
 	/* The log is applied from its start: it is new, is replayed or was lost. */
 	if (g->applied.index == 0 && g->applied.items == 0) {
@@ -501,7 +501,7 @@ snapshot(struct group *g, struct buf *out)
 	struct stream_summary *s = &r->log.summary;
 	enum result result = RESULT_NONE;
 
-	replica_at_work(r, WORK_APPLY);
+	replica_blame_crashes(r, WORK_APPLY);
 	if (!r->log.summarizing)
 		begin_summary(r);
 	if ((r->logging == LOGGING_PARTIAL && g->leading) ||

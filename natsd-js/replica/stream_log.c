@@ -321,7 +321,7 @@ stream_log_lead(struct replica *r)
 static bool
 is_behind_meta(const struct replica *r)
 {
-	return (!consumer_sets_are_known(r) || r->log.counted_in != r->cluster->currency || r->log.counted_at < r->log.configured);
+	return (!consumer_sets_are_known(r) || r->log.consumers_counted_epoch != r->cluster->currency || r->log.consumers_counted_index < r->log.configured);
 }
 
 static bool

@@ -207,9 +207,9 @@ note_before_item(struct replica *r, const struct log_item *item)
  * configuration, schedules the check that all its consumers exist here.  Until then the stream
  * removes no messages. */
 static void
-tend_count(struct replica *r)
+schedule_consumer_count(struct replica *r)
 {
-	if (r->log.counted_at >= r->log.configured || r->stream->config->retention != RETENTION_INTEREST)
+	if (r->log.consumers_counted_index >= r->log.configured || r->stream->config->retention != RETENTION_INTEREST)
 		return;
 	if (r->cluster->meta.applied.index >= r->log.configured)
 		replica_unsettle(r);
@@ -223,7 +223,7 @@ note_tend(struct replica *r)
 	const struct group *g = &r->group;
 	int64_t at = g->leader_changed_at + FIRST_NOTE_NS;
 
-	tend_count(r);
+	schedule_consumer_count(r);
 	if (r->log.noted_term == 0 || r->log.noted_term == g->status.term || group_is_elected(g) ||
 	    !group_is_current(g) || g->applied.index < g->status.commit)
 		return;

@@ -171,7 +171,7 @@ store_start(struct store_shared *shared, struct err *err)
 	/* A checkpoint of one, which may come now, writes what all of them say. */
 	if (catalogue_begin(shared) != 0)
 		return (err_set(err, "out of memory"));
-	catalogue_strays(first);
+	catalogue_quarantine_strays(first);
 	segments_regain(shared);
 	if (first->options.opening != NULL)
 		first->options.opening(first->options.arg, 0);

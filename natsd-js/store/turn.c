@@ -43,7 +43,7 @@ store_wipe_due(const struct store *store, struct mono *at)
 bool
 stream_should_pause(struct stream *s)
 {
-	bool sums = stream_sums_reach(s, 3) && (checkpoint_runs(s->store) || store_is_dirty(s->store));
+	bool sums = stream_sums_backlog_reaches(s, 3) && (checkpoint_runs(s->store) || store_is_dirty(s->store));
 
 	return ((sums || stream_ids_wait(s)) && !journal_error(s->store->journal, NULL));
 }

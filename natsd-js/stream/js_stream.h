@@ -134,7 +134,7 @@ struct js_stream {
 		uint64_t proposal; /* number of the purge's Raft proposal */
 		uint64_t limit; /* on a follower: the stream's max_bytes when it asked to evict */
 		int64_t at;	   /* monotonic time at which messages were last evicted */
-		int64_t judge_at;  /* earliest time for the next attempt to make room */
+		int64_t next_attempt_at;  /* earliest time for the next attempt to make room */
 	} eviction;
 	int64_t ids_shed_at; /* when the log last said that a full disk shortens its duplicate window; 0: never */
 
@@ -197,13 +197,13 @@ js_stream_is_blocked(const struct js_stream *s)
 }
 
 /*
- * js_stream_holds_consumers - whether consumers must wait: for a long task, a repair or a recount
+ * js_stream_pauses_consumers - whether consumers must wait: for a long task, a repair or a recount
  *	of subjects, or while they are loaded, unloaded or saved.
  * js_stream_is_busy - whether other work must return WAIT_STREAM: for those reasons, because one
  *	request holds the stream, or because too many changes are queued for its consumers.
  */
 static inline bool
-js_stream_holds_consumers(const struct js_stream *s)
+js_stream_pauses_consumers(const struct js_stream *s)
 {
 	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 || s->loading != NULL || s->frozen > 0 ||
 	    (s->hold.active && s->config->retention != RETENTION_LIMITS) ||
@@ -213,7 +213,7 @@ js_stream_holds_consumers(const struct js_stream *s)
 static inline bool
 js_stream_is_busy(const struct js_stream *s)
 {
-	return (js_stream_holds_consumers(s) || s->news_full || s->hold.active);
+	return (js_stream_pauses_consumers(s) || s->news_full || s->hold.active);
 }
 
 static inline void

@@ -161,7 +161,7 @@ overflow_make_room(struct js_stream *s)
 
 	if (store_rule(store, USE_MESSAGE) != SPACE_REFUSE)
 		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
-	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.judge_at)
+	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.next_attempt_at)
 		return (RESULT_OK);
 	/* Dropping ids touches other threads' streams, so retry on the hub's thread. */
 	if (s->lane->forked)
@@ -173,7 +173,7 @@ overflow_make_room(struct js_stream *s)
 		store_expect_space(store, UINT64_MAX);
 	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT)
 		return (WAIT_ROOM);
-	s->eviction.judge_at = s->js->now + JUDGE_NS;
+	s->eviction.next_attempt_at = s->js->now + JUDGE_NS;
 	s->js->has_refused_message = true;
 	return (RESULT_OK);
 }

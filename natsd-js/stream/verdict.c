@@ -37,7 +37,7 @@ verdict_on_writing(const struct js_stream *s)
 
 	if (fenced == NULL && s->lane->index == STORAGE_FILE && store_rule(s->lane->store, USE_MESSAGE) == SPACE_REFUSE)
 		v = verdict_of(FITNESS_FULL, "the disk is full");
-	v.records_nothing = lane_withholds(s->lane, USE_PROGRESS) || s->lane->failure != NULL;
+	v.records_nothing = lane_lacks_space_for(s->lane, USE_PROGRESS) || s->lane->failure != NULL;
 	return (v);
 }
 

@@ -64,7 +64,7 @@ blockage_cut(struct raft *g, struct wire_point first)
 }
 
 void
-blockage_refused(struct raft *g, struct raft_peer *p, const struct wire_signal *s)
+blockage_note_peer_full(struct raft *g, struct raft_peer *p, const struct wire_signal *s)
 {
 	if (s->index <= p->match || s->index > g->log.last.index)
 		return;

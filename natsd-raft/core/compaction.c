@@ -76,8 +76,8 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 void
 compaction_install_from_leader(struct raft *g, struct raft_snapshot *s)
 {
-	if (g->kinship.term == g->term)
-		g->kinship.snapshot = s->at.index;
+	if (g->log_continuity.term == g->term)
+		g->log_continuity.snapshot = s->at.index;
 	if (!g->incomplete && s->at.index > newest_index(g)) {
 		g->incomplete = true;
 		state_write(g);

@@ -395,7 +395,7 @@ election_ballot(struct raft *g, const struct raft_message *m)
 	if (native && !yields && covers_loss(g, &b))
 		v.flags |= VOTE_COVERED;
 	if (native && (v.flags & VOTE_GRANTED) != 0)
-		lineage_tell(g, members_find(g, b.candidate));
+		lineage_request_check(g, members_find(g, b.candidate));
 	v.term = g->term;
 	host_send_synced(g, m->reply, STR_NONE, wire_vote_encode(bytes, &v));
 }

@@ -273,7 +273,7 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 			p->refutes = false;
 		/* Let the new leader check that its log continues ours.  We ask before any catch-up
 		 * request, so that the answer arrives before a snapshot. */
-		lineage_tell(g, leader);
+		lineage_request_check(g, leader);
 	}
 	/* Record the leader as our vote.  If we lose the log, that tells whose entries we had, and
 	 * prevents another vote in this term. */
@@ -415,7 +415,7 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 		break;
 	case SIGNAL_DOUBT:
 		if (!held && !g->doubt) {
-			raft_distrust(g);
+			raft_mark_data_loss(g);
 			state_write(g);
 		}
 		break;
@@ -432,13 +432,13 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 		}
 		break;
 	case SIGNAL_SAME_LINEAGE:
-		g->kinship.term = g->term;
+		g->log_continuity.term = g->term;
 		break;
 	case SIGNAL_FORKED:
 		diverge(g);
 		break;
 	case SIGNAL_CHUNK:
-		snapshot_chunk(g, leader, s);
+		snapshot_receive_chunk(g, leader, s);
 		break;
 	default:
 		break;

@@ -79,7 +79,7 @@ history_new_identity(struct raft *g)
 }
 
 void
-history_review(struct raft *g)
+history_ensure_identity(struct raft *g)
 {
 	struct wire_members members;
 

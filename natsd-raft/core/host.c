@@ -83,7 +83,7 @@ on_timer(struct wheel_timer *timer, void *unused)
 	leader = members_find(g, g->leader);
 	if (g->role == RAFT_LEADER)
 		leader_timeout(g);
-	else if (remote_is_excused(g, leader) && raft_is_live(g, leader))
+	else if (remote_may_be_silent(g, leader) && raft_is_live(g, leader))
 		host_arm(g, HEARTBEAT_MS, HEARTBEAT_MS);
 	else
 		election_timeout(g);
@@ -260,7 +260,7 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 		remote_signal(g, from,
 		    (struct wire_signal){ .type = SIGNAL_END, .index = g->log.last.index, .value = s->value });
 	else if (g->role == RAFT_LEADER && s->type == SIGNAL_NO_ROOM)
-		blockage_refused(g, from, s);
+		blockage_note_peer_full(g, from, s);
 	else if (s->from == g->leader)
 		follower_signal(g, from, s);
 }

@@ -115,7 +115,7 @@ broadcast(struct raft *g, struct str append, bool want_acks)
 
 /* Whether everyone who may be listening is a running natsd. */
 static bool
-is_all_native(const struct raft *g)
+all_peers_run_natsd(const struct raft *g)
 {
 	FOR_PEERS(p, g)
 		if (p != g->self && !remote_is_up(p))
@@ -131,7 +131,7 @@ send_heartbeat(struct raft *g)
 	uint8_t bytes[WIRE_APPEND_HEAD + 1] = { 0 };
 
 	write_head(g, bytes, 0);
-	broadcast(g, bytes_of(bytes, sizeof(bytes)), g->lead.heartbeat_due || !is_all_native(g));
+	broadcast(g, bytes_of(bytes, sizeof(bytes)), g->lead.heartbeat_due || !all_peers_run_natsd(g));
 }
 
 void
@@ -165,7 +165,7 @@ close_batch(struct raft *g)
 }
 
 void
-leader_seal(struct raft *g)
+leader_append_pending(struct raft *g)
 {
 	close_batch(g);
 	while (g->backlog.count > 0)
@@ -207,9 +207,9 @@ batch_add(struct raft *g, const struct wire_item *item)
 void
 leader_append(struct raft *g, const struct wire_item *item)
 {
-	leader_seal(g);
+	leader_append_pending(g);
 	batch_add(g, item);
-	leader_seal(g);
+	leader_append_pending(g);
 }
 
 uint64_t
@@ -276,7 +276,7 @@ holds(const struct raft *g, const struct raft_peer *p, uint64_t index)
 /* Decides when the followers learn the commit index.  Commits that no reader awaits and that follow
  * each other closely are announced together by a timer, and so applied in one batch. */
 static void
-show_commit(struct raft *g)
+schedule_commit_notice(struct raft *g)
 {
 	struct raft_commit_notice *t = &g->lead.commit;
 
@@ -302,7 +302,7 @@ advance_commit(struct raft *g)
 		    members_agree(g, holds, p->match))
 			g->commit = p->match;
 	compaction_review(g);
-	show_commit(g);
+	schedule_commit_notice(g);
 }
 
 static void
@@ -319,17 +319,17 @@ leader_flush(struct raft *g)
 {
 	advance_commit(g);
 	confirm_flush(g);
-	space_review(g);
+	space_update_shortage(g);
 	/* A new entry would wait for the sync in progress, so it may as well grow until then. */
 	if ((g->log.durable == g->log.last.index && g->backlog.count == 0) || g->lead.successor != 0)
 		close_batch(g);
 	/* Our disk has failed and we are handing over: send the waiting entries, which the
 	 * followers can still commit. */
 	if (g->host->disk_failed && g->lead.successor != 0)
-		leader_seal(g);
+		leader_append_pending(g);
 	if (g->mode.open) {
 		admit_newcomers(g);
-		history_review(g);
+		history_ensure_identity(g);
 	}
 	/* With a quorum of one, no reply or sync may come to trigger the commit. */
 	if (raft_quorum(g) == 1)
@@ -433,7 +433,7 @@ may_sleep(const struct raft *g)
 		if (p != g->self && (!p->member || p->lacks != RESOURCE_NONE || p->match != g->commit ||
 		    p->round != g->lead.round || !raft_is_current(g, p)))
 			return (false);
-	return (!g->unsynced && is_all_native(g));
+	return (!g->unsynced && all_peers_run_natsd(g));
 }
 
 void
@@ -459,7 +459,7 @@ leader_timeout(struct raft *g)
 	}
 	g->lead.busy = false;
 	g->lead.heartbeat_due = true;
-	if (is_all_native(g))
+	if (all_peers_run_natsd(g))
 		g->lead.round++;
 	host_arm(g, HEARTBEAT_MS, 0);
 }

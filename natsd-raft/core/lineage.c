@@ -48,7 +48,7 @@ nonce_at(const struct raft *g, uint64_t index)
 }
 
 void
-lineage_tell(struct raft *g, const struct raft_peer *to)
+lineage_request_check(struct raft *g, const struct raft_peer *to)
 {
 	if (g->mode.has_lineage)
 		remote_signal(g, to, (struct wire_signal){ .type = SIGNAL_LINEAGE, .index = g->commit, .value = nonce_at(g, g->commit) });

@@ -95,7 +95,7 @@ raft_heard(const struct raft *g, const struct raft_peer *p)
 bool
 raft_is_live(const struct raft *g, const struct raft_peer *p)
 {
-	return (is_within(g, raft_heard(g, p), remote_is_excused(g, p) ? EXCUSED_MS : RECENT_MS));
+	return (is_within(g, raft_heard(g, p), remote_may_be_silent(g, p) ? EXCUSED_MS : RECENT_MS));
 }
 
 bool

@@ -51,7 +51,7 @@ remote_is_up(const struct raft_peer *p)
 }
 
 bool
-remote_is_excused(const struct raft *g, const struct raft_peer *p)
+remote_may_be_silent(const struct raft *g, const struct raft_peer *p)
 {
 	return (p != NULL && p->remote != NULL &&
 	    (p->remote->vouched || MAX(g->host->patience, p->remote->patience) > PATIENCE));

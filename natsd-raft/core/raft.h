@@ -278,7 +278,7 @@ struct raft {
 		/* Index of the last snapshot from a leader that had confirmed that its log
 		 * continues ours; 0: none. */
 		uint64_t snapshot;
-	} kinship;
+	} log_continuity;
 
 	enum raft_role role;
 	uint64_t leader;
@@ -396,16 +396,16 @@ void raft_create(struct raft *, const struct wire_members *, bool doubt);
  * changed.
  * raft_restore_state - the same for a RAFT_RECORD_STATE.  With has_gap (earlier records are
  * missing), it takes only term and vote.
- * raft_distrust - marks the group as having possibly lost entries, its term and its vote.
- * raft_doubt - like raft_distrust(), but after the replay: also writes the mark to disk, and a
+ * raft_mark_data_loss - marks the group as having possibly lost entries, its term and its vote.
+ * raft_record_data_loss - like raft_mark_data_loss(), but after the replay: also writes the mark to disk, and a
  * leader steps down.
  * raft_forget - drops all but term and vote; raft_create() has to follow.
  * raft_save - writes the group's whole state, as records that replace all earlier ones.
  */
 int raft_restore(struct raft *, uint16_t type, struct str record);
 int raft_restore_state(struct raft *, struct str record, bool has_gap);
-void raft_distrust(struct raft *);
-void raft_doubt(struct raft *);
+void raft_mark_data_loss(struct raft *);
+void raft_record_data_loss(struct raft *);
 void raft_forget(struct raft *);
 void raft_save(struct raft *);
 

@@ -64,7 +64,7 @@ void backlog_run(struct raft_host *);
 
 /* blockage.c */
 /* Handles a follower's report that it has no disk space for an entry; the leader may step down. */
-void blockage_refused(struct raft *, struct raft_peer *, const struct wire_signal *);
+void blockage_note_peer_full(struct raft *, struct raft_peer *, const struct wire_signal *);
 /* Returns the first entry that a resigning leader removes for lack of disk space; index 0: none. */
 struct wire_point blockage_find_cut(const struct raft *);
 /* Removes that entry and all later ones, if this log has it and it is not committed. */
@@ -88,7 +88,7 @@ void remote_release(struct raft_host *, struct raft_remote *);
 bool remote_is_up(const struct raft_peer *);
 /* Whether the peer may stay silent for longer than usual: it or this server has announced a pause,
  * or a test says that it runs.  False for NULL. */
-bool remote_is_excused(const struct raft *, const struct raft_peer *);
+bool remote_may_be_silent(const struct raft *, const struct raft_peer *);
 void remote_heard(struct raft_host *, struct raft_remote *);
 void remote_pulse(struct raft_host *);
 void remote_receive(struct raft_host *, const struct wire_signal *);
@@ -132,7 +132,7 @@ void members_free(struct raft *);
 uint64_t history_new_identity(struct raft *); /* returns a new random identity for the group */
 /* On the leader: gives the meta group a random identity if it has none, once all members have
  * stored this term's first entry. */
-void history_review(struct raft *);
+void history_ensure_identity(struct raft *);
 /* Returns the append followed by the meta group's identity and members (struct wire_credentials),
  * in the host's scratch buffer. */
 struct str history_add_credentials(struct raft *, struct str append);
@@ -150,7 +150,7 @@ bool history_admits_append(struct raft *, const struct wire_append *);
 void lineage_extend(struct raft *, struct wire_lineage *);
 /* Asks a candidate or leader to check that its log agrees with ours at our commit index.  The peer
  * may be NULL. */
-void lineage_tell(struct raft *, const struct raft_peer *);
+void lineage_request_check(struct raft *, const struct raft_peer *);
 void lineage_compare(struct raft *, const struct wire_signal *);
 
 /* election.c */
@@ -182,7 +182,7 @@ void leader_append(struct raft *, const struct wire_item *);
 /* Schedules a heartbeat, also in an idle group that had stopped them. */
 void leader_wake(struct raft *);
 void leader_timeout(struct raft *);
-void leader_seal(struct raft *); /* all accepted proposals become entries at once */
+void leader_append_pending(struct raft *); /* all accepted proposals become entries at once */
 /* Broadcasts an entry of `count` items and appends it to the log, which then owns it. */
 void leader_send(struct raft *, struct raft_entry *, uint16_t count);
 /* Drops the accepted proposals that are not yet in the log; the leader must then step down,
@@ -224,7 +224,7 @@ void snapshot_send(struct raft *, struct str inbox);
 bool snapshot_receive(const struct wire_append *, struct raft_snapshot **);
 void snapshot_upload(struct raft *, struct raft_peer *);
 void snapshot_chunks_asked(struct raft *, struct raft_peer *, const struct wire_signal *);
-void snapshot_chunk(struct raft *, struct raft_peer *leader, const struct wire_signal *);
+void snapshot_receive_chunk(struct raft *, struct raft_peer *leader, const struct wire_signal *);
 /* Repeats the request for snapshot chunks.  false: no download runs, or it was already repeated. */
 bool snapshot_ask_again(struct raft *, struct raft_peer *leader);
 void snapshot_end_download(struct raft *);
@@ -268,6 +268,6 @@ bool space_is_full(const struct raft_host *);
 bool space_is_half_used(const struct raft *);
 void space_freed(struct raft *);  /* after a compaction: tells the leader that we have room */
 /* On the leader: notes whether the logs lack memory or disk space for new messages. */
-void space_review(struct raft *);
+void space_update_shortage(struct raft *);
 
 #endif

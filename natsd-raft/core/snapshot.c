@@ -260,7 +260,7 @@ finish_download(struct raft *g, const struct raft_peer *leader)
 }
 
 void
-snapshot_chunk(struct raft *g, struct raft_peer *leader, const struct wire_signal *chunk)
+snapshot_receive_chunk(struct raft *g, struct raft_peer *leader, const struct wire_signal *chunk)
 {
 	struct raft_download *d = g->catchup.download;
 

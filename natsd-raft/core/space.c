@@ -233,7 +233,7 @@ find_shortage(const struct raft *g)
 }
 
 void
-space_review(struct raft *g)
+space_update_shortage(struct raft *g)
 {
 	g->lead.shortage = find_shortage(g);
 	if (g->lead.shortage.resource == RESOURCE_NONE)

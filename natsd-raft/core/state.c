@@ -195,25 +195,25 @@ raft_forget(struct raft *g)
 	/* The terms of an abandoned meta group mean nothing in the one that we join. */
 	g->term_unsure |= g->history.abandoned;
 	g->history = (struct raft_history){ .id = 0 };
-	g->kinship.term = g->kinship.snapshot = 0;
+	g->log_continuity.term = g->log_continuity.snapshot = 0;
 	g->suspended = g->diverged = g->log_elsewhere = false;
 }
 
 void
-raft_distrust(struct raft *g)
+raft_mark_data_loss(struct raft *g)
 {
 	g->doubt = g->term_unsure = true;
 	g->suspended = false;
 }
 
 void
-raft_doubt(struct raft *g)
+raft_record_data_loss(struct raft *g)
 {
 	if (g->started) {
 		follower_wake(g);
 		election_follow(g, g->term);
 	}
-	raft_distrust(g);
+	raft_mark_data_loss(g);
 	state_write(g);
 }
 
@@ -225,7 +225,7 @@ raft_suspend(struct raft *g)
 	if (g->role == RAFT_LEADER) {
 		if (g->backlog.count > 0) /* natsd-js sends these proposals again after the restart */
 			leader_discard_proposals(g);
-		leader_seal(g);
+		leader_append_pending(g);
 		leader_flush(g);
 	}
 	if (g->lead.successor != 0)

@@ -108,7 +108,7 @@ doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_
 	log_error("Raft log has lost its end, groups will catch up from their peers: %s ends at %" PRIu64 ", and %" PRIu64
 	    " was applied", r->name, r->log.last.index, applied);
 	for (struct stored_group *g = raft_store_first(gs->store); g != NULL; g = TAILQ_NEXT(g, link))
-		raft_doubt(g->raft);
+		raft_record_data_loss(g->raft);
 }
 
 static bool

@@ -201,7 +201,7 @@ send_snapshot(struct groups *gs, struct group *g, const struct raft_snapshot *s)
 	char head[GROUP_ITEM_HEAD];
 	struct wr out = wr_of(head, sizeof(head));
 
-	if (s->at.index == g->raft->kinship.snapshot)
+	if (s->at.index == g->raft->log_continuity.snapshot)
 		(void)report_frame(gs, (struct frame_group){ .verb = GROUP_CONTINUED, .id = g->id, .index = s->at.index });
 	group_item_head(&out, ITEM_SNAPSHOT, s->data.n);
 	send_committed(gs, g, s->at, (struct str){ head, sizeof(head) }, s->data);

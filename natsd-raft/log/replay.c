@@ -78,7 +78,7 @@ add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags
  * all groups, in RECORD_SUSPENDED.
  */
 static void
-restore_takeovers(struct replay *r, uint16_t type, struct rd *in)
+restore_leader_start_times(struct replay *r, uint16_t type, struct rd *in)
 {
 	struct stored_group *g;
 
@@ -115,7 +115,7 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 	r->suspended =
 	    record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
 	r->store->wiped_key_id = r->suspended ? wiped_key_id(in) : 0;
-	restore_takeovers(r, record->type, &in);
+	restore_leader_start_times(r, record->type, &in);
 	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
 		return (err_set(e, "it was written by a newer natsd; install that version again"));
 	if (record->type == RECORD_IMAGE) {
@@ -168,7 +168,7 @@ store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 	buf_free(&r.record);
 	TAILQ_FOREACH(g, &s->groups, link)
 		if (r.damaged || g->has_gap)
-			raft_distrust(g->raft);
+			raft_mark_data_loss(g->raft);
 	*suspended = r.suspended && !r.damaged;
 	return (j);
 }

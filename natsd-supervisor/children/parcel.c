@@ -67,7 +67,7 @@ parcel_take(struct parcel *p, struct ctl_msg *m)
 }
 
 int
-parcel_seal(struct parcel *p)
+parcel_mark_complete(struct parcel *p)
 {
 	if (p->state != PARCEL_FILLING)
 		return (-1);

@@ -2,7 +2,7 @@
  * parcel - the sockets of a front's connections and their saved state (the *image*), which the
  * supervisor holds, without reading them, for the next front (docs/internals/restart-front.md).
  *
- *	NONE --parcel_open--> FILLING --parcel_seal--> WHOLE <--parcel_recall-- GIVING
+ *	NONE --parcel_open--> FILLING --parcel_mark_complete--> WHOLE <--parcel_recall-- GIVING
  *							  `------parcel_begin_giving------^
  *
  * A zeroed parcel is NONE, and parcel_drop leads there from any state.
@@ -35,11 +35,11 @@ int parcel_announce(const struct parcel *, struct ctl *, struct err *);
 
 /*
  * parcel_take - keeps the descriptors of a SOCKETS message from the old front.
- * parcel_seal - marks the parcel complete when that front sends PACKED.
+ * parcel_mark_complete - marks the parcel complete when that front sends PACKED.
  * Both return 0, or -1 if the front violated the protocol.
  */
 int parcel_take(struct parcel *, struct ctl_msg *);
-int parcel_seal(struct parcel *);
+int parcel_mark_complete(struct parcel *);
 
 /*
  * parcel_begin_giving - begins passing the sockets to a new front, which has been sent GO.

@@ -51,7 +51,7 @@ close_dirs(struct storage *st)
 static int
 open_dirs(struct storage *st, struct err *e)
 {
-	if (switching_check(st->store_dir, st->home.path, st->clustered, &st->replaces, e) != 0 ||
+	if (switching_check_nats_store(st->store_dir, st->home.path, st->clustered, &st->replaces, e) != 0 ||
 	    (st->files = store_dir_open(st->home.path, ROLE_JS, e)) == -1)
 		return (-1);
 	if (st->clustered && (st->logs = store_dir_open(st->home.path, ROLE_RAFT, e)) == -1)

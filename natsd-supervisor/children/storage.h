@@ -19,7 +19,7 @@ struct storage {
 	int claim;		      /* the lock on a default store_dir; -1: it was named */
 	bool postponed;		      /* files and logs, until the disk allows them */
 	bool clustered;
-	bool replaces;		      /* as of switching_check */
+	bool replaces;		      /* as of switching_check_nats_store */
 	char store_dir[PATH_MAX];
 	struct store_home home;
 	uint64_t memory_limit;

@@ -285,7 +285,7 @@ int
 front_packed(struct supervise *s, const struct ctl_packed *m)
 {
 	s->restart.front.closed = m->closed;
-	return (parcel_seal(&s->parcel));
+	return (parcel_mark_complete(&s->parcel));
 }
 
 void

@@ -104,7 +104,7 @@ check_later_start(struct start *s, struct err *e)
 }
 
 int
-switching_check(const char *store_dir, const char *home, bool clustered, bool *replaces, struct err *e)
+switching_check_nats_store(const char *store_dir, const char *home, bool clustered, bool *replaces, struct err *e)
 {
 	struct start s = { .clustered = clustered, .home = home };
 	int rc;

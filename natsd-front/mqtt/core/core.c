@@ -231,7 +231,7 @@ mqtt_device_join(struct mqtt_device *d, struct mqtt_tenant *t)
 	if (d->broker->stopping)
 		mqtt_close(d, MQTT_END_SHUTDOWN);
 	else if (id_table_put(&d->broker->devices, d->number, d) != 0)
-		mqtt_starve(d, "its session");
+		mqtt_close_no_memory(d, "its session");
 	else
 		return (mqtt_session_join(t, d));
 	return (true);

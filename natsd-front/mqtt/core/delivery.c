@@ -292,7 +292,7 @@ launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_
 		copy = malloc(e->size);
 	if (copy == NULL) {
 		if (TAILQ_FIRST(&s->waiting) == f)
-			mqtt_starve(s->device, "a delivery");
+			mqtt_close_no_memory(s->device, "a delivery");
 		if (f->part != NULL && f->part->filter->shared)
 			mqtt_flight_free(s, f);
 		return;

@@ -49,7 +49,7 @@ mqtt_close(struct mqtt_device *d, enum mqtt_end end)
 }
 
 static inline void
-mqtt_starve(struct mqtt_device *d, const char *what)
+mqtt_close_no_memory(struct mqtt_device *d, const char *what)
 {
 	d->broker->env->starve(d, what);
 }

@@ -110,7 +110,7 @@ static void
 starve(struct mqtt_session *s)
 {
 	if (s->device != NULL)
-		mqtt_starve(s->device, "a delivery");
+		mqtt_close_no_memory(s->device, "a delivery");
 }
 
 struct mqtt_flight *

@@ -78,7 +78,7 @@ mqtt_encode(const struct mqtt_filter *f, const struct mqtt_message *m, struct mq
 	struct wr body;
 
 	if (room == NULL || properties.p == NULL) {
-		mqtt_starve(d, "its output");
+		mqtt_close_no_memory(d, "its output");
 		return (false);
 	}
 	body = wr_of(room + MQTT_HEAD_MAX, most);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 /* Orders the pending retained messages of one topic.  Guarded by env->lock_contests. */
-struct mqtt_contest {
+struct mqtt_topic_order {
 	size_t messages;		  /* pending messages that point at this struct */
 	/* retained messages of this topic that JetStream has not answered yet; all were sent by one
 	 * worker, `sender` */
@@ -17,17 +17,17 @@ struct mqtt_contest {
 };
 
 static void
-join(struct mqtt_overwrite *o, struct mqtt_contest *c)
+join(struct mqtt_overwrite *o, struct mqtt_topic_order *c)
 {
 	if ((o->contest = c) != NULL)
 		c->messages++;
 }
 
 /* Finds or makes the state that orders a topic's pending retained messages.  NULL: no memory. */
-static struct mqtt_contest *
+static struct mqtt_topic_order *
 find_or_make(struct id_table *contests, uint64_t topic)
 {
-	struct mqtt_contest *c = id_table_get(contests, topic);
+	struct mqtt_topic_order *c = id_table_get(contests, topic);
 
 	if (c != NULL || (c = calloc(1, sizeof(*c))) == NULL || id_table_put(contests, topic, c) == 0)
 		return (c);
@@ -45,7 +45,7 @@ mqtt_overwrite_note_waiting(struct mqtt_broker *b, struct mqtt_overwrite *o)
 }
 
 static enum mqtt_turn
-take_turn(const struct mqtt_broker *b, struct mqtt_contest *c, uint64_t number)
+take_turn(const struct mqtt_broker *b, struct mqtt_topic_order *c, uint64_t number)
 {
 	if (number < c->newest_stored)
 		return (MQTT_TURN_REPLACED);
@@ -88,7 +88,7 @@ mqtt_overwrite_unsent(struct mqtt_broker *b, struct mqtt_overwrite *o)
 void
 mqtt_overwrite_end(struct mqtt_broker *b, struct mqtt_overwrite *o, bool is_stored)
 {
-	struct mqtt_contest *c = o->contest;
+	struct mqtt_topic_order *c = o->contest;
 	struct id_table *contests;
 
 	if (c == NULL)

@@ -20,7 +20,7 @@ enum mqtt_turn { MQTT_TURN_SEND, MQTT_TURN_WAIT, MQTT_TURN_REPLACED };
 struct mqtt_overwrite {
 	struct mqtt_version version;
 	/* shared by the pending messages of its topic; NULL: this one is not being ordered */
-	struct mqtt_contest *contest;
+	struct mqtt_topic_order *contest;
 	bool is_sent;
 };
 

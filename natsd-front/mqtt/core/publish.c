@@ -529,7 +529,7 @@ mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
 	struct mqtt_call call;
 
 	if (!add_ack(&r, MQTT_PUBCOMP, id)) {
-		mqtt_starve(d, "a message of it");
+		mqtt_close_no_memory(d, "a message of it");
 		return;
 	}
 	id_table_remove(&d->staged, id);
@@ -616,7 +616,7 @@ mqtt_on_publish(struct mqtt_device *d, struct mqtt_packet *p)
 		return (false);
 	if (translate(&r, d->session, &p->publish) != 0 || publish(&r, p->id) != 0) {
 		mqtt_count_lost(d->broker);
-		mqtt_starve(d, "a message of it");
+		mqtt_close_no_memory(d, "a message of it");
 	} else if (d->acks != NULL) {
 		send_acks(d);
 	}

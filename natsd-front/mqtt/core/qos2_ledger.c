@@ -50,7 +50,7 @@ write_version(struct mqtt_session *s, struct mqtt_call call)
 		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = subject_of(s, subject),
 		    .payload = buf_str(&text) }, &call);
 	else if (s->device != NULL)
-		mqtt_starve(s->device, "its packet identifiers");
+		mqtt_close_no_memory(s->device, "its packet identifiers");
 	s->ledger.exists = true;
 	buf_free(&text);
 }

@@ -354,7 +354,7 @@ begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
 		if (wanted->session != NULL)
 			mqtt_session_fail(wanted->session, "request", "out of memory");
 		if ((d = id_table_get(&b->devices, wanted->device)) != NULL)
-			mqtt_starve(d, "a JetStream request");
+			mqtt_close_no_memory(d, "a JetStream request");
 		return (0);
 	}
 	*call = *wanted;

@@ -121,7 +121,7 @@ detach(struct mqtt_session *s)
 	struct mqtt_device *d = s->device;
 
 	if (d->accepted) {
-		mqtt_will_hand_over(d);
+		mqtt_will_move_to_session(d);
 		s->dirty |= d->expiry_s != MQTT_NEVER || s->expiry_s != MQTT_NEVER || s->will_stored;
 		s->expiry_s = d->expiry_s;
 	}
@@ -643,7 +643,7 @@ mqtt_session_join(struct mqtt_tenant *t, struct mqtt_device *d)
 	bool flaps = false;
 
 	if (s == NULL) {
-		mqtt_starve(d, "its session");
+		mqtt_close_no_memory(d, "its session");
 		return (true);
 	}
 	if (strcmp(s->id, d->id) != 0) {

@@ -122,7 +122,7 @@ change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t cou
 
 	if (ch == NULL || (type == MQTT_SUBSCRIBE && mqtt_fetch_begin(d->session) != 0)) {
 		free(ch);
-		mqtt_starve(d, "a subscription");
+		mqtt_close_no_memory(d, "a subscription");
 		return (NULL);
 	}
 	*ch = (struct mqtt_change){ .type = type, .id = id, .count = count,

@@ -407,7 +407,7 @@ mqtt_filters_resume(struct mqtt_session *s)
 				mqtt_flights_disown(p, false);
 	}
 	if (starved)
-		mqtt_starve(s->device, "a subscription");
+		mqtt_close_no_memory(s->device, "a subscription");
 }
 
 bool
@@ -445,7 +445,7 @@ mqtt_filters_meet_peers(struct mqtt_session *s)
 				continue;
 			mqtt_share_announce(p, NULL);
 			if (mqtt_share_open_presence(p) != 0 || mqtt_relay_listen(p) != 0)
-				mqtt_starve(s->device, "a subscription");
+				mqtt_close_no_memory(s->device, "a subscription");
 		}
 }
 

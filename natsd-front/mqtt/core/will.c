@@ -90,7 +90,7 @@ mqtt_will_review(struct mqtt_device *d)
 /* Moves a disconnecting client's Will to its session, if it is to be published.  As in nats-server,
  * the Will of a 3.1.1 client is dropped if another connection takes over. */
 void
-mqtt_will_hand_over(struct mqtt_device *d)
+mqtt_will_move_to_session(struct mqtt_device *d)
 {
 	if (d->will == NULL || d->will->subject == NULL || d->left ||
 	    !mqtt_permits(d, MQTT_MAY_PUBLISH, str_of(d->will->subject)) || (!d->v5 && d->replaced))

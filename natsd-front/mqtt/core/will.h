@@ -18,8 +18,8 @@ void mqtt_will_free(struct mqtt_will *); /* NULL is fine */
 /* mqtt_will_review - applies mappings and permissions now, since a closing connection has none. */
 void mqtt_will_review(struct mqtt_device *);
 
-/* mqtt_will_hand_over - the device is closing: a Will that is due and permitted goes to the session. */
-void mqtt_will_hand_over(struct mqtt_device *);
+/* mqtt_will_move_to_session - the device is closing: a Will that is due and permitted goes to the session. */
+void mqtt_will_move_to_session(struct mqtt_device *);
 
 /* mqtt_will_end - publishes or discards the session's Will, if it has one. */
 void mqtt_will_end(struct mqtt_session *, bool publishes);

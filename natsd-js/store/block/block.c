@@ -42,7 +42,7 @@ block_start(struct block *b)
 }
 
 struct block *
-block_alone(struct stream *s, uint64_t first_seq)
+block_new_unlisted(struct stream *s, uint64_t first_seq)
 {
 	struct block *b;
 
@@ -75,7 +75,7 @@ block_new(struct stream *s, uint64_t first_seq)
 
 	if (ARRAY_RESERVE(s->blocks->list, s->blocks->room, s->blocks->count + 1) != 0)
 		return (NULL);
-	b = block_alone(s, first_seq);
+	b = block_new_unlisted(s, first_seq);
 	if (b == NULL)
 		return (NULL);
 	block_seal(block_last(s));

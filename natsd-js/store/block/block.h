@@ -277,8 +277,8 @@ block_is_placed(const struct block *b)
 /* block_new - closes the stream's last block to appends, and adds an empty one.  NULL: no
  * memory. */
 struct block *block_new(struct stream *, uint64_t first_seq);
-/* block_alone - a new block that is not in the stream's list.  NULL: no memory. */
-struct block *block_alone(struct stream *, uint64_t first_seq);
+/* block_new_unlisted - a new block that is not in the stream's list.  NULL: no memory. */
+struct block *block_new_unlisted(struct stream *, uint64_t first_seq);
 void block_free(struct store *, struct block *);
 /* block_find_index - the list index of the first block that ends at or after `seq`. */
 uint32_t block_find_index(const struct stream *, uint64_t seq);
@@ -417,9 +417,9 @@ int block_write_record(struct block *, struct record *);
 /* block_write_dead - appends records for the removals that the block's file lacks.  -1: no
  * memory. */
 int block_write_dead(struct block *);
-/* block_write_held - appends a record which says that the block's messages so far are durable.  -1:
+/* block_write_durable_mark - appends a record which says that the block's messages so far are durable.  -1:
  * no memory. */
-int block_write_held(struct block *);
+int block_write_durable_mark(struct block *);
 
 /* Defined in deadlines.c. */
 /*

@@ -105,7 +105,7 @@ cut_block(struct block *b, struct blocks_job *j)
 	bool contents = b->sealed && b->contents_at == 0 && b->live > 0 && !b->broken &&
 	    b->len >= BLOCK_CONTENTS_LEAST;
 
-	if (ends_large(b) && block_write_held(b) != 0)
+	if (ends_large(b) && block_write_durable_mark(b) != 0)
 		return (-1);
 	if (b->fresh.count > 0 && block_write_dead(b) != 0)
 		return (-1);

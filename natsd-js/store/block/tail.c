@@ -172,7 +172,7 @@ block_write_record(struct block *b, struct record *r)
 }
 
 int
-block_write_held(struct block *b)
+block_write_durable_mark(struct block *b)
 {
 	return (block_write_record(b, &(struct record){ .type = RECORD_HELD, .seq = b->last }));
 }

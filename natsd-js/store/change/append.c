@@ -54,7 +54,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 
 	block_put(b, r, offset, sum != NULL ? sum->tag : subject_tag(r->subject), bytes);
 	if (clock_guard_is_surprised(&s->store->clock, r->time))
-		store_witness(s->store, r->time);
+		store_note_stored_time(s->store, r->time);
 	if (r->expires != 0 && r->expires != STORE_NEVER)
 		stream_expires(s, r->expires);
 	if (s->removal->max_age > 0 && r->expires != STORE_NEVER &&

@@ -19,7 +19,7 @@ struct stream_removal {
 	struct expiry *expiry; /* an unfinished stream_expire */
 
 	/* Work steps that one call of the stream's removal callback may take. */
-	uint32_t told_steps;
+	uint32_t callback_steps;
 	enum removal why; /* the reason for the removal that is under way */
 	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
 	bool ttl_ignored;

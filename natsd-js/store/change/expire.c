@@ -82,9 +82,9 @@ stream_max_age(struct stream *s, int64_t ns, int64_t now)
 
 	s->removal->max_age = ns;
 	store_see_clock(s->store, now);
-	store_witness(s->store, s->last_time);
+	store_note_stored_time(s->store, s->last_time);
 	for (uint32_t i = 0; i < t->count; i++)
-		store_witness(s->store, t->falls[i].before);
+		store_note_stored_time(s->store, t->falls[i].before);
 	expires_again(s, store_clock(s->store, now));
 }
 

@@ -448,13 +448,13 @@ stream_resume_erasure(struct stream *s, uint64_t seq)
 void
 stream_tell_cost(struct stream *s, uint32_t steps)
 {
-	s->removal->told_steps = steps;
+	s->removal->callback_steps = steps;
 }
 
 uint64_t
 removal_part(const struct stream *s)
 {
-	uint64_t slice = steps_slice(), weight = 1 + s->removal->told_steps / MESSAGE_STEPS;
+	uint64_t slice = steps_slice(), weight = 1 + s->removal->callback_steps / MESSAGE_STEPS;
 	uint64_t least = slice < 16 * (uint64_t)PART_MESSAGES ? slice / 16 : PART_MESSAGES; /* one read can fill a short slice */
 
 	return (slice == 0 ? UINT32_MAX : (least + slice / MESSAGE_STEPS + weight - 1) / weight);

@@ -126,7 +126,7 @@ static void
 cut_send(struct store *store)
 {
 	larges_check_syncs(store);
-	cut_seal(store);
+	cut_set_commit(store);
 	errands_send(store->checkpoint->errands);
 	store->checkpoint->sent_at = mono_now();
 	store_enter_phase(store, CHECKPOINT_WRITING);
@@ -266,7 +266,7 @@ interval(const struct store *store, struct mono now)
 static bool
 is_half_full(const struct store *store)
 {
-	return (commit_waiting_bytes(store) > store->options.write_cache || commit_exceeds_cover(store, 2) || journal_is_half_full(store));
+	return (commit_waiting_bytes(store) > store->options.write_cache || commit_exceeds_reserved_space(store, 2) || journal_is_half_full(store));
 }
 
 static bool
@@ -328,7 +328,7 @@ void
 checkpoint_begin(struct store *store, struct mono now)
 {
 	static enum result (*const stages[])(struct store *) = { compaction_stage, store_ids_stage, store_sums_stage,
-		store_mend_stage };
+		store_replace_broken_blocks };
 
 	for (size_t i = 0; i < sizeof(stages) / sizeof(stages[0]); i++)
 		if ((store->checkpoint->prepared = stages[i](store)) != RESULT_OK)

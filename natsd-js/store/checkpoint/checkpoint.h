@@ -129,13 +129,13 @@ void store_sleep(struct store *); /* blocks until a store thread signals, at mos
 
 /* Defined in cut.c. */
 /*
- * store_mend_stage - before a checkpoint: copies each block whose write has failed to a new block.
+ * store_replace_broken_blocks - before a checkpoint: copies each block whose write has failed to a new block.
  */
-enum result store_mend_stage(struct store *);
+enum result store_replace_broken_blocks(struct store *);
 /* cut_one - captures a changed stream's unwritten data in a job for the checkpoint thread.
- * cut_seal - puts the number of the checkpoint's last commit into all these jobs. */
+ * cut_set_commit - puts the number of the checkpoint's last commit into all these jobs. */
 void cut_one(struct stream *);
-void cut_seal(struct store *);
+void cut_set_commit(struct store *);
 
 /* Defined in cut_store.c. */
 /*
@@ -154,13 +154,13 @@ void stream_failed(struct stream *, const struct err *, struct mono now);
 /* Defined in state_file.c. */
 /*
  * state_encode - appends this checkpoint's records for the state file to the job.  -1: no memory.
- * state_seal - puts the commit number into those records.
+ * state_set_commit - puts the commit number into those records.
  * state_fill - on the checkpoint thread: encodes the keys and values, for which state_encode left
  *	gaps.
  */
 void state_follow_pattern(struct stream *); /* call it before state_encode */
 int state_encode(struct stream *, struct stream_job *);
-void state_seal(struct stream_job *, uint64_t commit);
+void state_set_commit(struct stream_job *, uint64_t commit);
 enum result state_fill(struct stream_job *);
 /* state_identity - reads the record that names the stream from its state file.  Its strings point
  * into *data, which the caller frees.  Returns 0 or -1. */

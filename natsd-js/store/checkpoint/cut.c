@@ -57,7 +57,7 @@ cut_mend(struct stream *s, struct err *err)
  * would count a slow read as a failure of the stream.  WAIT_READ: a read is slow.  Other errors are
  * ignored, since the checkpoint tries again. */
 enum result
-store_mend_stage(struct store *store)
+store_replace_broken_blocks(struct store *store)
 {
 	struct steps_held held = steps_hold();
 
@@ -222,7 +222,7 @@ cut_one(struct stream *s)
 }
 
 void
-cut_seal(struct store *store)
+cut_set_commit(struct store *store)
 {
 	const struct checkpoint *c = store->checkpoint;
 
@@ -232,8 +232,8 @@ cut_seal(struct store *store)
 		for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
 			if (j->commit > c->commit)
 				j->commit = c->commit;
-			state_seal(j, j->commit);
-			sums_job_seal(&j->sums, j->commit);
+			state_set_commit(j, j->commit);
+			sums_job_set_commit(&j->sums, j->commit);
 		}
 	}
 }

@@ -290,7 +290,7 @@ state_encode(struct stream *s, struct stream_job *j)
 
 /* The commit is known when the batch is durable in the journal. */
 void
-state_seal(struct stream_job *j, uint64_t commit)
+state_set_commit(struct stream_job *j, uint64_t commit)
 {
 	struct record r;
 	struct wr out;

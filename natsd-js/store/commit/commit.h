@@ -80,13 +80,13 @@ store_is_dirty(const struct store *store)
  * stream_must_wait - whether the next change has to wait for a checkpoint.
  * store_slice_step - counts one step of a bulk removal; RESULT_AGAIN: its slice is over.
  * commit_waiting_bytes - the bytes that wait for a checkpoint, which decide when one is due.
- * commit_exceeds_cover - whether the unwritten bytes exceed 1/part of the disk space reserved for
+ * commit_exceeds_reserved_space - whether the unwritten bytes exceed 1/part of the disk space reserved for
  *	them.
  */
 #define SLICE_STEPS 4096u
 size_t store_record_max(const struct store *); /* a larger message cannot go through the journal */
 uint64_t commit_waiting_bytes(const struct store *);
-bool commit_exceeds_cover(const struct store *, unsigned part);
+bool commit_exceeds_reserved_space(const struct store *, unsigned part);
 bool stream_must_wait(struct stream *);
 enum result store_slice_step(struct store *, unsigned *steps, struct err *);
 

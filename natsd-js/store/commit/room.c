@@ -27,7 +27,7 @@ commit_waiting_bytes(const struct store *store)
 }
 
 bool
-commit_exceeds_cover(const struct store *store, unsigned part)
+commit_exceeds_reserved_space(const struct store *store, unsigned part)
 {
 	return (keep_waits(store) + STATE_COPIES * store->commit->loose_bytes > space_cache_bytes(store) / part);
 }
@@ -39,7 +39,7 @@ is_behind(const struct store *store)
 {
 	uint64_t waits = commit_waiting_bytes(store);
 
-	return (!store->cut_failed && ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) || commit_exceeds_cover(store, 1)));
+	return (!store->cut_failed && ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) || commit_exceeds_reserved_space(store, 1)));
 }
 
 /* Whether too few journal segments are free.  On an exhausted disk no checkpoint may ever free one,

@@ -117,7 +117,7 @@ store_see_clock(struct store *store, int64_t now)
 }
 
 void
-store_witness(struct store *store, int64_t seen)
+store_note_stored_time(struct store *store, int64_t seen)
 {
 	(void)store_wall(store);
 	if (clock_guard_witness(&store->wall, seen))

@@ -219,9 +219,9 @@ store_wall_for(struct store *store, int64_t deadline)
 }
 
 /*
- * store_witness - reports a stored timestamp, so that a clock jump to about that time is trusted.
+ * store_note_stored_time - reports a stored timestamp, so that a clock jump to about that time is trusted.
  */
-void store_witness(struct store *, int64_t seen);
+void store_note_stored_time(struct store *, int64_t seen);
 
 static inline bool
 is_no_space(const struct err *err)

@@ -59,7 +59,7 @@ move_block(struct moving *m, struct block *b, struct err *err)
 int
 blocks_rewrite(struct stream *s, uint32_t at, uint32_t count, struct err *err)
 {
-	struct moving m = { .to = block_alone(s, s->blocks->list[at]->first) };
+	struct moving m = { .to = block_new_unlisted(s, s->blocks->list[at]->first) };
 	int result = 0;
 
 	if (m.to == NULL)

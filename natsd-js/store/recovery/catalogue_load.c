@@ -161,7 +161,7 @@ stray_found(void *arg, const char *name, bool is_dir)
  * removed, because they may have not.
  */
 void
-catalogue_strays(struct store *store)
+catalogue_quarantine_strays(struct store *store)
 {
 	struct strays x = { .store = store };
 	bool move = disk_list(store->disk, store->streams_dir, stray_found, &x) == 0 &&

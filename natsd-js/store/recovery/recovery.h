@@ -53,8 +53,8 @@ bool catalogue_is_dead(const struct store *, uint64_t uid);
  * catalogue_settle - after the replay: reports such duplicates that the journal has not resolved.
  */
 bool catalogue_is_twin(const struct store *, uint64_t uid);
-/* catalogue_strays - after the replay: quarantines the folders that belong to no stream. */
-void catalogue_strays(struct store *);
+/* catalogue_quarantine_strays - after the replay: quarantines the folders that belong to no stream. */
+void catalogue_quarantine_strays(struct store *);
 /* store_quarantine - sets a file or folder aside under a new name. */
 int store_quarantine(struct store *, int dir, const char *name, const char *as, struct err *);
 void catalogue_settle(struct store *);

@@ -444,7 +444,7 @@ stream_sum_peek(struct stream *s, struct str subject, struct sum *sum)
 
 /* Sums that the index lacks may take a quarter of the subject cache; more while it fails. */
 bool
-stream_sums_reach(struct stream *s, unsigned quarters)
+stream_sums_backlog_reaches(struct stream *s, unsigned quarters)
 {
 	size_t most = s->store->options.subject_cache / 4 / SUM_BYTES;
 	size_t unwritten = s->sums->subjects.dirty + s->sums->staged_count;
@@ -462,7 +462,7 @@ stream_sums_reach(struct stream *s, unsigned quarters)
 bool
 stream_sums_wait(struct stream *s)
 {
-	return (stream_sums_reach(s, 4));
+	return (stream_sums_backlog_reaches(s, 4));
 }
 
 #define SUMS_AT_ONCE 65536u
@@ -549,7 +549,7 @@ stream_sums_cut(struct stream *s, struct sums_job *j, uint64_t state_commit, boo
 }
 
 void
-sums_job_seal(struct sums_job *j, uint64_t commit)
+sums_job_set_commit(struct sums_job *j, uint64_t commit)
 {
 	if (j->whole)
 		j->point.commit = commit;

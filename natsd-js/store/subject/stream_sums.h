@@ -115,13 +115,13 @@ int stream_sums_open(struct stream *, struct err *); /* call it after state_load
 int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit, bool replayable);
 /*
  * sums_job_erase - erases the job's subjects from the index, after its batch is written.
- * sums_job_seal - sets the checkpoint's commit in the job.
+ * sums_job_set_commit - sets the checkpoint's commit in the job.
  * sums_job_batch - returns the argument for sums_write.
  * stream_sums_landed - applies the result.  The index can be rebuilt, so its failure does not fail
  *	the stream's checkpoint.
  */
 void sums_job_erase(struct sums_job *, struct sums *, uint64_t uid);
-void sums_job_seal(struct sums_job *, uint64_t commit);
+void sums_job_set_commit(struct sums_job *, uint64_t commit);
 struct sums_batch sums_job_batch(struct sums_job *, uint64_t uid);
 void stream_sums_landed(struct stream *, const struct sums_job *, bool index_failed, bool job_failed);
 void sums_job_free(struct sums_job *);
@@ -146,11 +146,11 @@ void stream_sums_damaged(struct stream *); /* logs the damage of its index, and 
  */
 void store_sums_verify(struct store *);
 /*
- * stream_sums_reach - whether the stream's unwritten index entries have reached this many quarters
+ * stream_sums_backlog_reaches - whether the stream's unwritten index entries have reached this many quarters
  *	of their limit.  From half of it, it asks for a checkpoint.
  * stream_sums_wait - whether they have reached the limit.
  */
-bool stream_sums_reach(struct stream *, unsigned quarters);
+bool stream_sums_backlog_reaches(struct stream *, unsigned quarters);
 bool stream_sums_wait(struct stream *);
 
 static inline struct sum

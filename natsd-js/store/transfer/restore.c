@@ -117,7 +117,7 @@ restore_ready(struct restore *r, struct err *err)
 	}
 	if (space_refuses(s->store, err))
 		return (RESULT_FULL);
-	if (keep_waits(s->store) <= s->store->options.write_cache && !commit_exceeds_cover(s->store, 1) && !stream_sums_wait(s))
+	if (keep_waits(s->store) <= s->store->options.write_cache && !commit_exceeds_reserved_space(s->store, 1) && !stream_sums_wait(s))
 		return (RESULT_OK);
 	(void)store_cut_soon(s->store);
 	err_set(err, "the store waits for a checkpoint");
