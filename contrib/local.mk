@@ -1,5 +1,5 @@
 EXTRA_DIST += contrib/debian contrib/deb contrib/natsd.service.in contrib/natsd.rc \
-	contrib/openbsd contrib/natsd.login \
+	contrib/archive contrib/openbsd contrib/natsd.login \
 	contrib/container.md contrib/image Containerfile .dockerignore .ci/full .ci/run .ci/steps .clang-format
 
 bashcompletiondir = $(datadir)/bash-completion/completions
