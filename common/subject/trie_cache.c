@@ -324,14 +324,14 @@ block_bytes(const struct trie_result *r, struct str subject)
 /*
  * A subject that would drive another one out, and was not asked for lately.  Each reply of a request
  * goes to an inbox of its own: kept, they cost a cold block each (a tenth of a request's time), and
- * what is asked for again and again had to go for them.  Subjects under "$" are mostly such
- * replies and acknowledgements, so they do not even get a free place at first.
+ * what is asked for again and again had to go for them.  Subjects under "$" or "_" are mostly
+ * such replies and acknowledgements, so they do not even get a free place at first.
  */
 static bool
 is_stranger(struct trie_cache *c, const struct set *set, uint64_t hash, struct str subject)
 {
 	uint32_t *at = &c->strangers[(hash >> 20) & (STRANGERS - 1)], tag = (uint32_t)(hash >> 32);
-	bool takes_free_place = !str_starts(subject, STR("$"));
+	bool takes_free_place = !str_starts(subject, STR("$")) && !str_starts(subject, STR("_"));
 	unsigned way;
 
 	if (*at == tag)
