@@ -84,6 +84,13 @@ backlog_release_first(struct raft *g)
 	free(w);
 }
 
+void
+backlog_release_fitting(struct raft *g)
+{
+	while (g->backlog.count > 0 && space_fits(g, &STAILQ_FIRST(&g->backlog.entries)->arrival.append))
+		backlog_release_first(g);
+}
+
 static enum space_rule
 rule_for_first(const struct raft *g)
 {

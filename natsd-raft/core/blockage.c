@@ -32,15 +32,28 @@ accepts_entries(const struct raft *g, const struct raft_peer *p, uint64_t unused
 }
 
 static bool
-was_never_committed(const struct raft *g, uint64_t index)
+majority_lacks(const struct raft *g, const struct wire_members *members, uint64_t index)
 {
 	uint32_t lacking = 0;
 
+	FOR_PEERS(p, g)
+		lacking += wire_members_has(members, p->id) && refuses(p) && p->refusal.index <= index && !p->refusal.in_doubt;
+	return (lacking > MAX(members->size, members->count) / 2);
+}
+
+/* Members that an operator has since removed without a majority may have committed the entry. */
+static bool
+was_never_committed(const struct raft *g, uint64_t index)
+{
+	struct wire_members then, now;
+
 	if (index <= g->commit)
 		return (false);
-	FOR_PEERS(p, g)
-		lacking += refuses(p) && p->refusal.index <= index && !p->refusal.in_doubt;
-	return (entries_term(g, index) == g->term || lacking > g->size / 2);
+	if (entries_term(g, index) == g->term)
+		return (true);
+	(void)members_at(g, index, &then);
+	members_now(g, &now);
+	return (majority_lacks(g, &then, index) && majority_lacks(g, &now, index));
 }
 
 struct wire_point
@@ -59,8 +72,10 @@ blockage_find_cut(const struct raft *g)
 void
 blockage_cut(struct raft *g, struct wire_point first)
 {
-	if (first.index > g->commit && entries_have(g, first))
-		entries_truncate(g, first.index - 1);
+	if (first.index <= g->commit || !entries_have(g, first))
+		return;
+	entries_truncate(g, first.index - 1);
+	state_write_cut(g);
 }
 
 void

@@ -39,9 +39,9 @@ best_member(const struct raft *g)
 static void
 hand_over(struct raft *g, const struct raft_peer *to)
 {
-	if (g->backlog.count > 0) /* the disk may have no room for these proposals */
-		leader_discard_proposals(g);
-	if (to != NULL)
+	leader_append_fitting(g);
+	/* A transfer would make the followers ignore the resignation that names the entries to remove. */
+	if (to != NULL && blockage_find_cut(g).index == 0)
 		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(peer_text(to->id).text) });
 	election_follow(g, g->term);
 }

@@ -46,14 +46,6 @@ leader_begin(struct raft *g)
 }
 
 void
-leader_discard_proposals(struct raft *g)
-{
-	backlog_discard(g);
-	free(g->lead.batch);
-	g->lead.batch = NULL;
-}
-
-void
 leader_end(struct raft *g)
 {
 	FOR_PEERS(p, g) {
@@ -65,7 +57,9 @@ leader_end(struct raft *g)
 	g->lead.shortage.resource = RESOURCE_NONE;
 	g->lead.congested_at = 0;
 	g->lead.snapshot_wanted = false;
-	leader_discard_proposals(g);
+	backlog_discard(g);
+	free(g->lead.batch);
+	g->lead.batch = NULL;
 	g->lead.successor = 0;
 	raft_forget_reads(g);
 }
@@ -170,6 +164,14 @@ leader_append_pending(struct raft *g)
 	close_batch(g);
 	while (g->backlog.count > 0)
 		backlog_release_first(g);
+}
+
+void
+leader_append_fitting(struct raft *g)
+{
+	close_batch(g);
+	backlog_release_fitting(g);
+	backlog_discard(g);
 }
 
 uint64_t

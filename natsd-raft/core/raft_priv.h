@@ -58,6 +58,8 @@ void backlog_add(struct raft *, const struct raft_arrival *); /* copies the arri
 /* Passes the oldest waiting entry on to the log, without waiting for the disk. */
 void backlog_release_first(struct raft *);
 void backlog_discard(struct raft *);
+/* Moves waiting entries into the log for as long as the disk has room, without awaiting a sync. */
+void backlog_release_fitting(struct raft *);
 /* Whether an entry that waits for the disk can now be written or refused. */
 bool backlog_is_ready(const struct raft_host *);
 void backlog_run(struct raft_host *);
@@ -111,6 +113,8 @@ void entries_synced(struct raft *);
 /* state.c */
 void state_write(struct raft *);
 void state_write_commit(struct raft *); /* saves the commit index; no message awaits the sync */
+/* Records that the end of the log was removed, so that a restart does not bring it back. */
+void state_write_cut(struct raft *);
 
 /* members.c */
 typedef enum raft_support support_fn(const struct raft *, const struct raft_peer *, uint64_t);
@@ -185,9 +189,9 @@ void leader_timeout(struct raft *);
 void leader_append_pending(struct raft *); /* all accepted proposals become entries at once */
 /* Broadcasts an entry of `count` items and appends it to the log, which then owns it. */
 void leader_send(struct raft *, struct raft_entry *, uint16_t count);
-/* Drops the accepted proposals that are not yet in the log; the leader must then step down,
- * or restart. */
-void leader_discard_proposals(struct raft *);
+/* Appends the accepted proposals for which the disk has room, and drops the rest.  The leader must
+ * then step down or restart. */
+void leader_append_fitting(struct raft *);
 void leader_flush(struct raft *);
 void leader_ack(struct raft *, uint64_t token, const struct raft_message *);
 void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);
@@ -259,6 +263,8 @@ enum space_rule space_admits(const struct raft *, const struct wire_append *);
 /* Returns the limit on the unsynced bytes of all groups, at which this group's new entries wait in
  * memory.  UINT64_MAX: no limit. */
 uint64_t space_window(const struct raft *);
+/* Whether the disk, as last measured, has room for the append's entry beside all unsynced ones. */
+bool space_fits(const struct raft *, const struct wire_append *);
 /* Returns the resource (disk, memory or none) that this follower reports as short, so that its
  * leader does not rely on it for new messages. */
 enum raft_resource space_lacking(const struct raft *);

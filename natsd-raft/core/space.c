@@ -151,6 +151,12 @@ entry_fits(const struct raft *g, size_t bytes, uint64_t position)
 	return (disk_takes(gauge, use_of(g, bytes)));
 }
 
+bool
+space_fits(const struct raft *g, const struct wire_append *a)
+{
+	return (entry_fits(g, a->items.n, g->host->written));
+}
+
 uint64_t
 space_window(const struct raft *g)
 {
@@ -169,7 +175,7 @@ space_admits(const struct raft *g, const struct wire_append *a)
 		return (SPACE_GO);
 	if (!entry_fits(g, a->items.n, h->synced))
 		return (SPACE_REFUSE);
-	if (unsynced >= window || (a->items.n > window && h->reserve_grows) || !entry_fits(g, a->items.n, h->written))
+	if (unsynced >= window || (a->items.n > window && h->reserve_grows) || !space_fits(g, a))
 		return (SPACE_WAIT);
 	return (SPACE_GO);
 }

@@ -100,6 +100,17 @@ state_write(struct raft *g)
 }
 
 void
+state_write_cut(struct raft *g)
+{
+	uint8_t record[STATE_BYTES + sizeof(uint64_t)];
+	struct wr out = wr_of(record, sizeof(record));
+
+	wr_bytes(&out, encode_state(g).p, STATE_BYTES);
+	wr_u64(&out, g->log.last.index + 1);
+	(void)host_write(g, RAFT_RECORD_STATE, bytes_of(record, sizeof(record)));
+}
+
+void
 state_write_commit(struct raft *g)
 {
 	if (g->commit > g->saved_commit)
@@ -128,6 +139,7 @@ raft_restore_state(struct raft *g, struct str record, bool has_gap)
 	struct rd in = rd_of(record.p, record.n);
 	uint64_t term = rd_u64(&in), vote = rd_u64(&in), commit = rd_u64(&in), least = rd_u64(&in);
 	uint8_t flags = rd_u8(&in);
+	uint64_t cut = rd_left(&in) >= sizeof(cut) ? rd_u64(&in) : 0;
 
 	if (in.short_ || term > WIRE_NUMBER_MAX || (has_gap ? term < g->term : commit > g->log.last.index))
 		return (-1);
@@ -137,6 +149,8 @@ raft_restore_state(struct raft *g, struct str record, bool has_gap)
 	if (has_gap)
 		return (0);
 	g->saved_commit = g->commit = MAX(g->commit, commit);
+	if (cut > g->commit && cut <= g->log.last.index)
+		entries_truncate(g, cut - 1);
 	g->floor = least;
 	g->doubt = (flags & STATE_DOUBT) != 0;
 	g->suspended = (flags & STATE_SUSPENDED) != 0;
@@ -223,9 +237,7 @@ void
 raft_suspend(struct raft *g)
 {
 	if (g->role == RAFT_LEADER) {
-		if (g->backlog.count > 0) /* natsd-js sends these proposals again after the restart */
-			leader_discard_proposals(g);
-		leader_append_pending(g);
+		leader_append_fitting(g); /* natsd-js sends the others again after the restart */
 		leader_flush(g);
 	}
 	if (g->lead.successor != 0)

@@ -343,10 +343,15 @@ START_TEST(entries_that_no_majority_has_room_for_block_no_later_one)
 {
 	start_three(_i);
 	second->host->free_bytes = third->host->free_bytes = 0;
-	if (_i % 3 == 1)
+	if (_i % 2 == 1)
 		sim_crash(second);
+	sim_run(sim, 4000);
 	propose_four_megabytes();
-	if (_i % 3 == 2) {
+	if (_i % 4 == 3) { /* an orderly stop */
+		raft_stop(sim_enter(leader));
+		sim_run(sim, 100);
+	}
+	if (_i % 4 >= 2) {
 		sim_crash(leader);
 		sim_start(leader);
 	}
