@@ -7,7 +7,8 @@
 #define BACKLOG_MAX ((uint64_t)8 << 20) /* bytes in the outbox at which new work waits */
 #define CARRY_BYTES ((size_t)1 << 20)
 #define TIMER_STEPS 8u
-#define STORE_TURN_NS (100 * NS_PER_MS) /* the store needs a turn this often */
+/* Longest interval between calls of store_turn, the store's periodic upkeep. */
+#define STORE_TURN_NS (100 * NS_PER_MS)
 
 /* ---- opening ---- */
 
@@ -130,7 +131,8 @@ lane_has_room(struct lane *l, size_t bytes)
 {
 	size_t dirty = l->forked ? l->dirty_bytes : all_dirty_bytes(l->first);
 
-	/* store_has_room would mistake this sum for one large message, and allow it. */
+	/* Refuse here if the total exceeds one commit.  store_has_room would take the total for a
+	 * single oversized message, which it allows. */
 	if (dirty > 0 && dirty + bytes > store_commit_max(l->store))
 		return (false);
 	return (lane_backlog(l) < l->first->backlog_max && store_has_room(l->store, dirty + bytes));
@@ -173,8 +175,10 @@ fire_first(struct lane *l, struct timers *timers, int64_t now)
 	unsigned signalled = KILLPOINT_BUILD && l->signals != NULL ? *l->signals : ~0u;
 	unsigned events = timers_fire(timers, now);
 
-	/* Record a missing wake-up signal, for the invariant checks.  Work that used up its slice
-	 * is exempt: it may not have reached the place where it waits. */
+	/* `events` is not 0 if the timer's wait timed out although its work could go on.  Unless
+	 * one of those events is pending, some code forgot to call js_signal; record that for the
+	 * invariant checks.  Work that ran out of its slice proves nothing, since it may have
+	 * stopped before the point where it waits. */
 	if (events != 0 && (events & signalled) == 0 && !steps_spent()) {
 		l->unsignalled.events = events;
 		l->unsignalled.fire = work;
@@ -232,8 +236,8 @@ lane_coming_events(const struct lane *first)
 		struct store_seen seen = l->seen;
 
 		events |= store_events(l->store, &seen);
-		/* A running checkpoint frees room, and reports that when it enters its next
-		 * phase. */
+		/* A checkpoint in progress will free journal space, and so cause a WAIT_ROOM
+		 * event. */
 		if (seen.phase != 0)
 			events |= WAIT_ROOM;
 	}
@@ -285,9 +289,8 @@ lane_flush_all(struct lane *first)
 	return (all_flushed(first));
 }
 
-/* Whether the open commit has no output left, because its replies were sent ahead of it through the
- * memory lane.  No client waits for such a commit, so the hub thread should not block on writing
- * it. */
+/* Whether the open commit has changes whose replies were sent without waiting for it, and no other
+ * output.  No client waits for such a commit, so the hub thread should not block on writing it. */
 static bool
 is_only_bypassed(const struct lane *l)
 {
@@ -336,7 +339,8 @@ submit(struct lane *l)
 	l->in_flight.number = l->open++;
 	if (changed)
 		l->events |= WAIT_ROOM;
-	/* If some dirty state did not fit into this commit, the output waits for the next one. */
+	/* If some changed state did not fit into this commit, the output may depend on it, and so
+	 * waits for the next commit. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
 	l->in_flight.part = all_flushed(l) ? l->part : l->part_safe;
 	l->part++;
@@ -364,9 +368,10 @@ track_durable(struct lane *l, int64_t now)
 		hub_wait_ended(l->hub);
 		durations_add(&l->commit_times, now - l->in_flight.since);
 	}
-	/* Changes that were answered ahead of their commit have a backup copy in shared memory.
-	 * Expire the copies that this commit has made needless.  One made at the very time of the
-	 * submit may belong to the next commit, hence the - 1. */
+	/* A change whose reply was sent before its commit is also copied to shared memory, in case
+	 * natsd-js crashes.  Copies made before this commit was submitted are now needless, so
+	 * expire them.  A copy with the same timestamp as the submit may belong to the next commit,
+	 * hence the - 1. */
 	if (l->memory != NULL)
 		memos_advance(&l->memory->copies, l->in_flight.since - 1);
 	l->part_safe = l->in_flight.part;
@@ -421,8 +426,9 @@ may_wait(struct lane *l, int64_t now)
 	    may_stay_open(l, now));
 }
 
-/* Tries to copy the open commit to shared memory, so that its deliveries can leave without a sync.
- * false: the commit has to be submitted to the journal. */
+/* Tries to copy the open commit to shared memory, where it survives a crash of natsd-js.  If its
+ * only output is consumer deliveries, these can then be sent without a disk sync.  false: the
+ * commit has to be written to the journal instead. */
 static bool
 carry(struct lane *l, int64_t now)
 {
@@ -471,7 +477,7 @@ lane_commit(struct lane *l, int64_t now)
 		track_duration(l, now - l->in_flight.since);
 	track_durable(l, now);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
-		/* Not sliced: the commit has to write all changes of the earlier slices. */
+		/* A commit must hold all changes so far, so it ignores the turn's work limit. */
 		STEPS_UNIT(end_commit(l, now));
 		track_durable(l, now);
 	}

@@ -47,11 +47,14 @@ struct dirty {
 	bool listed;
 };
 
-/* State of a bypass: work that tries to send its output without waiting for a commit of the file
- * store.  It saves the lane's buffer sizes and `promises` flag from before that work. */
+/* State of a bypass: one piece of work that tries to send its output without waiting for a commit
+ * of the file store.  The sizes and `promises` are the lane's values from before that work, and
+ * serve to tell its output and changes from earlier ones. */
 struct bypass {
 	bool active, cancelled;
-	struct dirty start; /* marker in the lane's dirty list: later entries are this work's */
+	/* Placeholder in the lane's list of objects with unsaved changes.  The entries after it
+	 * were added by the current piece of work. */
+	struct dirty start;
 	size_t held, staged, dirty_bytes;
 	bool promises;
 };
@@ -71,9 +74,11 @@ struct lane {
 	struct timers background;
 
 	struct store_seen seen;
-	const _Atomic unsigned *signals; /* WAIT_* events signalled but not yet passed to timers */
-	/* For check.c: a timer that stopped waiting in this turn though none of its events was
-	 * signalled, which reveals a missing js_signal. */
+	/* WAIT_* events reported by js_signal() whose waiting timers have not been woken yet. */
+	const _Atomic unsigned *signals;
+	/* For the invariant checks: the awaited events and the callback of a timer whose wait timed
+	 * out in this turn although its work could go on.  Some code then forgot to call
+	 * js_signal. */
 	struct {
 		unsigned events;
 		void (*fire)(struct timer *);
@@ -87,8 +92,8 @@ struct lane {
 	uint64_t entries;	    /* counts output entries, as a measure of the lane's load */
 	bool promises; /* the open commit has output that may leave only after a sync */
 	bool forked;
-	/* Since the last lane_commit, output was sent through the memory lane so that it need not
-	 * wait for this lane's commit. */
+	/* Since the last lane_commit, this lane of file streams has passed output to the lane of
+	 * memory streams, which sends it without waiting for the disk. */
 	bool has_bypassed;
 	/* Output that is not in the outbox yet, because the lane runs on its own thread, or because
 	 * the output may still be sent ahead of the commit. */
@@ -104,11 +109,13 @@ struct lane {
 		uint64_t number; /* the commit being written; 0: none */
 		uint64_t outbox_end, part;
 		int64_t since;
-		bool awaited; /* the commit in flight has changes or output, or is urgent */
+		/* Work may be waiting for this commit, so its completion causes a WAIT_ROOM
+		 * event. */
+		bool awaited;
 		bool waits_for_disk;
 	} in_flight;
-	/* The dirty state did not fit even into an empty commit; retry after the store's next
-	 * event. */
+	/* The objects in `dirty` could not be saved even into an empty commit.  No immediate retry
+	 * is due until the store reports progress, such as freed space. */
 	bool flush_waits;
 	unsigned events; /* WAIT_* events (base/result.h) since the last lane_events() */
 	int64_t fastest_ns; /* shortest duration of the recent commits */
@@ -128,19 +135,20 @@ struct lane {
 	int64_t submit_at;
 
 	/*
-	 * Work is numbered in parts; a part ends whenever the open commit is submitted or copied to
-	 * shared memory.  These are the open part, the last that would survive a crash of natsd-js,
-	 * and the last whose output was sent.
+	 * A part is all work between two points at which the open commit is submitted or copied to
+	 * shared memory.  These are the numbers of the current part, of the last one that would
+	 * survive a crash of natsd-js, and of the last one whose output was sent.
 	 */
 	uint64_t part, part_safe, part_sent;
 	/* In the lane of file streams: the lane of memory streams, through which goes the output
 	 * that need not wait for a disk. */
 	struct lane *memory;
-	/* This lane neither commits nor sends until `memory` has sent its outbox up to this
-	 * position. */
+	/* The position in the outbox of `memory` after the last output that this lane has passed to
+	 * it.  To keep output in order, this lane neither commits nor sends until that is sent. */
 	uint64_t memory_end;
 	/*
-	 * In the memory lane: copies of file store changes whose output left before their commit.
+	 * In the lane of memory streams: copies of changes to file streams whose replies were sent
+	 * before their commit.  After a crash of natsd-js, the changes are restored from here.
 	 */
 	struct memos copies;
 
@@ -162,8 +170,8 @@ struct lane *lane_of_name(const struct lane *, struct str account, struct str na
 
 /*
  * lane_open - opens the store on the disk, which it takes over, and recovers the outbox in
- * `memory`.  Returns the first lane, which stands for all in lane_close, _commit, _due, _fork and
- * _join; NULL on an error.
+ * `memory`.  It makes one lane for each thread that serves streams, and returns the first; NULL on
+ * an error.  Given the first, lane_close, _commit, _due, _fork and _join act on all.
  */
 struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store_options,
     void *memory, size_t bytes, struct err *);
@@ -203,8 +211,9 @@ lane_lacks_space_for(const struct lane *l, enum space_use use)
 	return (store_rule(l->store, use) != SPACE_GO);
 }
 
-/* lane_dirty - schedules the state's flush() for this commit; it will write `bytes` more.
- * lane_clean - cancels the flush. */
+/* lane_dirty - notes that an object has unsaved changes: its flush() is called just before the
+ *	commit, and will write `bytes` more.
+ * lane_clean - cancels that call. */
 void lane_dirty(struct lane *, struct dirty *, size_t bytes);
 void lane_clean(struct lane *, struct dirty *);
 void lane_flush(struct lane *); /* writes the lane's dirty state to the store now */
@@ -256,8 +265,9 @@ lane_hurry(struct lane *l)
 /* lane_due - the time at which the lane needs its next turn, unless the hub is woken earlier. */
 int64_t lane_due(struct lane *, int64_t now);
 
-/* lane_fork - until lane_join, each lane may be used by a thread of its own.  It has an equal part of
- * the commit's room, fires only local timers, and holds its output back. */
+/* lane_fork - until lane_join, each of the store's lanes may be used by a thread of its own.  Each
+ * gets an equal part of the commit's room, fires only timers marked `local`, and buffers its
+ * output, which lane_join moves to the outbox. */
 void lane_fork(struct lane *);
 void lane_join(struct lane *);
 
@@ -272,16 +282,16 @@ lane_backlog(const struct lane *l)
 /* ---- sending output ahead of the file store's commit (lane_bypass.c) ---- */
 
 /*
- * lane_use_bypass - lets the file lane send output through the memory lane, and restores the
- * changes that a crashed process had answered in that way but not committed.  Call it before
- * streams are loaded.
+ * lane_use_bypass - lets the lane of file streams send replies before their commit, through the
+ * lane of memory streams.  If the previous process crashed between such a reply and the commit,
+ * this also restores the lost changes.  Call it before streams are loaded.
  */
 void lane_use_bypass(struct lane *files, struct lane *memory);
 
 /*
- * Around work on one stream whose output need not wait for a commit of the file store.
- * lane_begin_bypass - `part` is the value that lane.part had at the stream's last ordinary work.
- *	false: the output has to wait as usual.
+ * A bypass is work on one stream whose output is sent without waiting for the file store's commit.
+ * lane_begin_bypass - call it before the work.  `part` is the value of lane.part at the stream's
+ *	last work outside a bypass, whose output must leave first.  false: no bypass is possible.
  * lane_cancel_bypass - the work turns out to need a durable commit.  Harmless outside a bypass.
  * lane_end_bypass - call it if lane_begin_bypass returned true.  false: the output waits after all,
  *	for example because the work changed more than that stream's key-value state.
@@ -316,9 +326,10 @@ void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);
 
 /*
- * lane_memo - adds a record to the lane's memos (memos.h) once the open commit is durable.
- * lane_use_memos - sets the lane's memos, and calls `read` for each memo that an earlier process
- *	left in the outbox.
+ * A memo is a short-lived record that survives a restart of natsd-js (memos.h).
+ * lane_memo - queues a memo, which is saved once the open commit is durable.
+ * lane_use_memos - sets where memos are saved, and calls `read` for each memo that an earlier
+ *	process left in the outbox.
  */
 void lane_memo(struct lane *, struct str memo);
 void lane_use_memos(struct lane *, struct memos *, memo_reader *read, void *arg);
@@ -341,11 +352,11 @@ void lane_release_held(struct lane *);
 void lane_send(struct lane *);
 
 /*
- * For lane_bypass.c.
- * lane_pass_held - moves the output in `held`, from byte `from` on, to the lane `to`.
- * lane_memo_copy - as lane_memo, but the record goes to the lane's `copies`.
- * lane_read_unsent_copies - calls `read` for each such record that an earlier process left in the
- *	outbox.  Returns the position after the last one; 0: there is none.
+ * For lane_bypass.c, which sends replies before their changes are committed.
+ * lane_pass_held - moves the output buffered in `held`, from byte `from` on, to the lane `to`.
+ * lane_memo_copy - queues a copy of such changes, from which they are restored after a crash.
+ * lane_read_unsent_copies - calls `read` for each copy that an earlier process left in the outbox.
+ *	Returns the outbox position after the last one; 0: there is none.
  */
 void lane_pass_held(struct lane *, size_t from, struct lane *to);
 void lane_memo_copy(struct lane *, struct str copy);

@@ -50,11 +50,12 @@ flush_nothing(struct dirty *d)
 	return (RESULT_OK);
 }
 
-/* Whether work on a stream may send its output ahead of the commit, through the memory lane.  The
- * stream's earlier output, numbered `part`, must have left.  So must all of the memory lane's,
- * since the file store cannot commit while output passed to that lane is unsent. */
+/* Whether work on a file stream may send its output before the commit, through the lane of memory
+ * streams.  To keep the order, the stream's earlier output must have been sent; `part` is the value
+ * of lane.part when that was queued.  The memory lane must have no backlog either, since the file
+ * store cannot commit until the passed output is sent. */
 static bool
-is_open(struct lane *l, uint64_t part)
+may_bypass_commit(struct lane *l, uint64_t part)
 {
 	const struct lane *first = l->first, *memory = first->memory;
 
@@ -68,7 +69,7 @@ lane_begin_bypass(struct lane *l, uint64_t part)
 {
 	struct bypass *b = &l->bypass;
 
-	if (b->active || !is_open(l, part))
+	if (b->active || !may_bypass_commit(l, part))
 		return (false);
 	*b = (struct bypass){ .active = true, .held = l->held.len, .staged = store_staged(l->store),
 		.dirty_bytes = l->dirty_bytes, .promises = l->promises, .start.flush = flush_nothing };
@@ -76,7 +77,8 @@ lane_begin_bypass(struct lane *l, uint64_t part)
 	return (true);
 }
 
-/* Flushes the state that became dirty since lane_begin_bypass.  false: some remains dirty. */
+/* Saves to the store the objects that have changed since lane_begin_bypass.  false: not all could
+ * be saved. */
 static bool
 flush_own(struct lane *l)
 {
@@ -111,8 +113,9 @@ write_head(struct lane *l, struct stream *stored, uint64_t number, int64_t now)
 	to->len += bytes;
 }
 
-/* Appends a copy of the work's store changes to its output, for recovery after a crash.  false: the
- * work changed more than this stream's key-value state, or the store failed. */
+/* Queues a copy of the store changes made since lane_begin_bypass, so that they can be restored if
+ * natsd-js crashes before the commit.  false: more than this stream's key-value state has changed,
+ * or the store failed. */
 static bool
 add_copy(struct lane *l, struct stream *stored, int64_t now)
 {

@@ -26,8 +26,10 @@ struct progress {
 	uint64_t verdict;
 };
 
-/* Prefix of an ENTRY_MEMO with a backup of changes that were answered ahead of their commit
- * (lane_bypass.c).  An earlier release reads it as the expiry time 0, and ignores the entry. */
+/* Some replies are sent before their store changes are committed.  A copy of those changes is then
+ * put into the outbox for crash recovery, as an ENTRY_MEMO that starts with this tag.  Any other
+ * ENTRY_MEMO starts with its expiry time, so an earlier release takes the tagged entry for expired,
+ * and ignores it. */
 #define COPY_TAG STR("\0\0\0\0\0\0\0\0")
 
 #define HELD_KEPT_BYTES ((size_t)1 << 20)
@@ -223,7 +225,8 @@ lane_recover_output(struct lane *l)
 	}
 }
 
-/* Returns the backup of uncommitted changes in this outbox entry; empty if it holds none. */
+/* If the outbox entry holds a copy of uncommitted store changes, made for crash recovery, returns
+ * that copy; otherwise an empty string. */
 static struct str
 copy_in(const struct outbox_entry *entry)
 {
@@ -261,9 +264,10 @@ lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg
 	}
 }
 
-/* An earlier release queued both a success and a failure reply to a large publish.  Returns whether
- * to send the one that `c` marks.  If the replayed journal showed any failed write, it may be this
- * message's, so neither is sent. */
+/* For a large publish, an earlier release queued both a success and a failure reply, each after a
+ * struct condition.  Returns whether to send the reply after `c`.  The failure reply is never sent.
+ * The success reply is, unless the journal showed a failed write at startup, which may have been
+ * this message's. */
 static bool
 holds(const struct lane *l, const struct condition *c)
 {
@@ -284,8 +288,8 @@ send_entry(struct lane *l)
 		wanted = holds(l, (const void *)entry.body.p);
 		next = outbox_read(&l->outbox, next, &entry);
 	}
-	/* Drop subscription changes of an earlier process.  This one has announced its own
-	 * subscriptions, and would never remove the others. */
+	/* Drop a SUB or UNSUB that an earlier natsd-js process queued.  This process has sent its
+	 * own subscriptions to the front, and would never remove one that it does not know of. */
 	if ((entry.type == FRAME_SUB || entry.type == FRAME_UNSUB) && l->send_at < l->recovered_end)
 		wanted = false;
 	if (entry.type == ENTRY_FINISHED) {

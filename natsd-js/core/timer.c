@@ -124,8 +124,8 @@ timer_resume(struct timers *all, struct timer *t, enum result r, int64_t now)
 		timer_wait(all, t, is_unfinished(r) ? r : 0u, now);
 }
 
-/* Makes woken timers due until the slice ends.  It takes at least one, whose firing causes another
- * turn for the rest. */
+/* Schedules the timers in `w` whose event has happened, until the slice ends.  It always schedules
+ * at least one, so that the event loop runs again and handles the rest. */
 static void
 wake_some(struct timers *all, struct waiters *w, int64_t now)
 {

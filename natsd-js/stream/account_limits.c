@@ -78,8 +78,9 @@ reserve(uint64_t reserved, uint64_t bytes, int64_t limit, enum storage storage, 
 	    API_STORAGE_RESOURCES_EXCEEDED, NULL, NULL));
 }
 
-/* The bytes that file streams can hold on this volume.  natsd-raft's reserve is added back, since
- * it is part of the Raft log's share, which is subtracted at the end. */
+/* The bytes that file streams can hold on this volume, given that they hold `used` now.  A cluster
+ * leaves a share of the volume to the Raft log.  That share includes the space that natsd-raft has
+ * already reserved, which is added first so that it is not subtracted twice. */
 int64_t
 js_volume_limit(const struct jetstream *js, uint64_t used)
 {

@@ -8,8 +8,9 @@
 #define SERIES_NS (40 * NS_PER_MS)
 /* Turns in which no request may lock the stream, so that the stream's other work can run. */
 #define PAUSE_TURNS 6u
-/* A publish waits for its own connection's unfinished message gets.  About this many queued reads
- * are searched for one; if there are more, any get among those searched makes it wait. */
+/* A publish must not overtake an unfinished message get from the same connection.  About this many
+ * of the stream's queued reads are checked for such a get.  If the queue is longer, the publish
+ * waits if any of the checked reads is a get, from whatever connection. */
 #define READS_CHECKED 64u
 
 static bool
@@ -18,8 +19,9 @@ has_paused(const struct js_stream *s)
 	return (!s->hold.active && s->js->turns - s->hold.last_turn > PAUSE_TURNS);
 }
 
-/* Whether the request must wait because requests have kept the stream locked for too long.  A read
- * that takes several slices is exempt, since the pause is meant to let it run. */
+/* Whether the request must wait before it locks the stream, because earlier requests have locked it
+ * back to back for too long.  The pause lets other work run, such as queued long reads (rq->slow),
+ * so those never wait for it. */
 static bool
 awaits_pause(const struct request *rq)
 {

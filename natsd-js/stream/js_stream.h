@@ -1,6 +1,6 @@
 /*
  * js_stream - a stream in service: its configuration, its subscriptions and its consumers, on top
- * of the store's struct stream.  It is created, updated and deleted by proposals.
+ * of the store's struct stream.  It is created, updated and deleted through propose() (proposal.h).
  */
 #ifndef NATSD_JS_STREAM_JS_STREAM_H
 #define NATSD_JS_STREAM_JS_STREAM_H
@@ -19,7 +19,8 @@ struct last_message {
 	int64_t time;
 	struct buf id;
 	/*
-	 * The message was erased: `id` still serves Nats-Expected-Last-Msg-Id, but is never stored.
+	 * A client had the message securely erased.  `id` is still compared with
+	 * Nats-Expected-Last-Msg-Id, but must not be written to disk.
 	 */
 	bool is_erased;
 	struct dirty dirty;
@@ -54,9 +55,9 @@ struct js_stream {
 	 * State of the work in progress.  Only tasks, open batches and schedules survive a restart.
 	 */
 	uint64_t commit;     /* number of the lane's last commit that concerns this stream */
-	/* Which portion of the lane's output (lane.part) has the stream's last output that waits
-	 * for a commit.  Later output may be sent ahead of a commit only once that portion has
-	 * left. */
+	/* The lane numbers its output in portions (lane.part).  This is the last portion with
+	 * output of this stream that waits for a commit.  To keep the order, later output may skip
+	 * its own wait only once that portion has been sent. */
 	uint64_t part;
 	/* The first sequence stored by the open commit and by the one in flight, at index commit %
 	 * 2. */
@@ -73,7 +74,8 @@ struct js_stream {
 	uint64_t used_bytes;
 	/* The replica count under which its account counts the stream's bytes. */
 	unsigned used_replicas;
-	/* It has changed on a parallel thread, and is listed for js_streams_count_changed. */
+	/* The stream has changed on a thread other than the hub, and its new size has yet to be
+	 * added to the totals of its account and lane. */
 	bool uncounted;
 	SLIST_ENTRY(js_stream) changed;
 	struct timer expiry;
@@ -93,24 +95,29 @@ struct js_stream {
 	 */
 	uint64_t repair_from;
 	bool standby; /* this copy is not the leader: it takes no publishes and runs no sources */
-	/* Retention has kept messages because this server did not know all consumers yet. */
+	/* Interest or work queue retention may have kept messages that no consumer needs, for
+	 * example while not all consumers were known here.  The stream has to be scanned again. */
 	bool retention_waited;
-	/* The rest of a scan for messages that no consumer needs; it waits for a Raft proposal. */
+	/* A postponed scan that removes the messages which no consumer needs.  If `due`, it
+	 * continues at sequence `from` once the Raft proposal numbered `after_proposal` is
+	 * committed. */
 	struct {
 		bool due, unwanted;
 		uint64_t from, after_proposal;
 	} sweep;
-	/* Number of the last Raft proposal that removes messages which a consumer no longer
-	 * wants. */
+	/* When a consumer of an interest stream gives up its subjects, the messages that only it
+	 * needed are removed.  This is the number of the last Raft proposal for such removals. */
 	uint64_t withdrawal;
-	/* Until this monotonic time, removals of unneeded messages count as caused by the consumer
-	 * that last lost interest in them. */
+	/* When a consumer of an interest stream gives up its subjects, the messages that only it
+	 * needed are removed.  Until this monotonic time, any scan for unneeded messages is taken
+	 * to be part of that cleanup. */
 	int64_t withdrawal_until;
 
 	struct request_queues requests;
 	struct hold hold; /* set while one request keeps the stream unchanged (hold.h) */
-	/* The stream has requests waiting in its account's queue until this many in total have left
-	 * that queue. */
+	/* Requests that name a stream before it exists wait in the account's queue.  To stay in
+	 * order, this stream's requests join that queue too, until its `taken` count reaches this
+	 * value. */
 	uint64_t parked_with_account;
 
 	/* Unfinished long operations (task.h), and those that wait for a disk fault to end. */
@@ -132,7 +139,9 @@ struct js_stream {
 	struct {
 		uint64_t below;	   /* messages below this sequence are evicted; 0: none yet */
 		uint64_t proposal; /* number of the purge's Raft proposal */
-		uint64_t limit; /* on a follower: the stream's max_bytes when it asked to evict */
+		/* On a follower: the stream's max_bytes when it asked the leader to remove old
+		 * messages. */
+		uint64_t limit;
 		int64_t at;	   /* monotonic time at which messages were last evicted */
 		int64_t next_attempt_at;  /* earliest time for the next attempt to make room */
 	} eviction;
@@ -151,20 +160,27 @@ struct js_stream {
 	/* Its consumers, and what is derived from them. */
 	struct name_list consumers;
 	struct name_list listed_consumers; /* all but the direct consumers of mirrors and sources */
-	struct id_table tagged_consumers;  /* the consumers, keyed by consumer_tag() */
+	/* The consumers by consumer_tag(), the number by which an unfinished request finds its
+	 * consumer again after a crash. */
+	struct id_table tagged_consumers;
 	struct filter_tree filters; /* finds the consumers whose filters match a subject */
 	uint64_t searches; /* numbers the searches of `filters`, to visit each consumer once */
-	/* Below this sequence, an unacknowledged message may no longer match its consumer's
-	 * filters. */
+	/* A consumer's filters have changed while it had unacknowledged messages below this
+	 * sequence.  Those may no longer match, so all consumers are told of a removal below it. */
 	uint64_t refiltered_below;
 	uint64_t consumers_added;   /* total so far; never decreases */
 	uint32_t exempt_consumers;  /* consumers of mirrors and sources, which limits ignore */
 	uint32_t consumers_led, consumers_offline;
 	/* Monotonic time by which the consumers woken for the newest message are due to deliver. */
 	int64_t delivers_at;
-	bool news_full; /* too many changes are queued for consumers, so further ones must wait */
-	struct news *news;	  /* changes queued for consumers (consumer_news.c); may be NULL */
-	uint64_t news_end;	  /* the number that the next change queued for consumers gets */
+	/* The queue that tells consumers of stored and removed messages is full, so the stream's
+	 * requests must wait. */
+	bool news_full;
+	/* Notices of stored and removed messages that not all consumers have processed yet
+	 * (consumer_news.c); may be NULL. */
+	struct news *news;
+	/* The number that the next notice in `news` gets; they are numbered consecutively. */
+	uint64_t news_end;
 	/* Deleted consumers whose deliveries are still being removed from the store. */
 	LIST_HEAD(, forgotten) forgotten;
 };
@@ -246,10 +262,11 @@ js_stream_is_stalled(const struct js_stream *s)
 }
 
 /*
- * js_stream_begin_bypass - call it before work that changes only consumers which do not outlive the
- *	server, so that its output need not wait for the file store.  The stream may be NULL.
- * js_stream_end_bypass - call it after that work, which must not delete the stream.
- * js_stream_bar_bypass - keeps such output from overtaking what the open commit has by now.
+ * A bypass sends the output of some work without waiting for the file store's commit.  It is for
+ * work that changes only consumers whose state is lost when the server stops.
+ * js_stream_begin_bypass - call it before such work.  The stream may be NULL.
+ * js_stream_end_bypass - call it after the work, which must not delete the stream.
+ * js_stream_bar_bypass - allows the stream no bypass until the output queued so far has been sent.
  */
 struct stream_bypass {
 	struct js_stream *stream; /* NULL: no bypass; the output waits for the commit */
@@ -325,9 +342,9 @@ enum result js_stream_store_config(struct stream *, const struct stream_config *
 enum result js_stream_flush(struct js_stream *, struct str key, struct str value);
 
 /*
- * js_stream_flush_label - stores whether the stream's own state uses a feature of
- * api/stored_feature.h.  The key is that of a consumer with an impossible name, since every release
- * reads the consumers' keys.
+ * js_stream_flush_label - records whether the stream's stored state uses a feature that earlier
+ * releases may lack (api/stored_feature.h).  Those releases look for unknown features in stored
+ * consumers, so the record poses as a consumer, with a name that no real one can have.
  */
 #define STREAM_LABELS_KEY STR("consumer/natsd.features")
 enum result js_stream_flush_label(struct js_stream *, unsigned feature, bool used);

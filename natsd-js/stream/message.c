@@ -112,8 +112,9 @@ message_restore_last(struct js_stream *s, int64_t time, struct str id)
 	store_last(s);
 }
 
-/* Removes an erased message's id from LAST_KEY.  That may hold the id of an older message than the
- * last, since messages without an id do not update it. */
+/* Removes the Nats-Msg-Id of the erased message `seq` from the stored record of the stream's last
+ * message (LAST_KEY).  Messages without an id do not update that record, so it may describe `seq`
+ * even if newer messages exist. */
 void
 message_erase_id(struct js_stream *s, uint64_t seq)
 {
@@ -133,8 +134,9 @@ message_erase_id(struct js_stream *s, uint64_t seq)
 
 /* ---- messages that reads must not return ---- */
 
-/* Whether the message is not durable because the journal fails.  Reads then wait for no commit, but
- * must not show it: a power cut would give its sequence to another message. */
+/* Whether message `seq` is not durable yet and the journal cannot be written.  During such a
+ * failure reads are answered without waiting for a commit.  They must not show this message, since
+ * after a power cut its sequence would go to another one. */
 static bool
 awaits_journal(const struct js_stream *s, uint64_t seq)
 {
@@ -171,7 +173,8 @@ store(struct stream *stored, struct proposed_message *pm, struct err *err)
 		return (RESULT_ERROR);
 	}
 	/*
-	 * Store the id first: once the sequence is used, a replica treats the message as applied.
+	 * A skipped message takes a sequence, but only its Nats-Msg-Id is stored.  Store the id
+	 * first: once the sequence is taken, a replica would not retry the message.
 	 */
 	if (pm->skipped && pm->m.id.n > 0 && (r = stream_id_put(stored, &pm->m, err)) != RESULT_OK)
 		return (r);
@@ -248,10 +251,10 @@ message_apply(struct proposal *p)
 		if (!pm->fetched && !covered)
 			task_enforce_limits(s, &m->subject);
 	}
-	/* A Nats-Rollup header removes the older messages of the subject, or of the stream.  With
-	 * `covered`, a queued task does that, but it sees only stored messages.  A message is
-	 * `skipped` (not stored) if no consumer wants its subject, which then has no older messages
-	 * either. */
+	/* A Nats-Rollup header removes the older messages of the subject, or of the stream.  If
+	 * `covered`, a queued task does that later, by reading the stored messages' headers.  The
+	 * task misses a `skipped` message, which is not stored because no consumer wants its
+	 * subject.  So its roll-up of the stream is done here; its own subject has no messages. */
 	if (pm->rollup == ROLLUP_SUBJECT && !covered)
 		purge_subject(s, m, m->subject);
 	else if (pm->rollup == ROLLUP_ALL && (!covered || pm->skipped))

@@ -5,12 +5,14 @@
 #include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/proposal.h"
 
-/* The pause after a stream has failed to make room, since each attempt visits all its blocks. */
+/* After a stream has failed to free space on a full disk, it waits this long before it tries again,
+ * since each attempt visits all its block files. */
 #define JUDGE_NS (50 * NS_PER_MS)
-#define WARN_NS (600 * NS_PER_S)  /* least interval between warnings about one stream's ids */
+/* Least interval between warnings that a full disk has shortened a stream's duplicate window. */
+#define WARN_NS (600 * NS_PER_S)
 
-/* Whether the stream may evict messages.  A work queue or interest stream may not, since a consumer
- * still needs each of its messages. */
+/* Whether the stream may remove its oldest messages when the disk is full.  A work queue or
+ * interest stream may not, since a consumer still needs each of its messages. */
 static bool
 discards_old(const struct js_stream *s)
 {
@@ -32,7 +34,7 @@ asks_leader(const struct js_stream *s)
 	return (!s->log->status(s).leads && s->log->leader_evicts(s));
 }
 
-/* Whether the stream's last eviction is still under way. */
+/* Whether the stream is still removing old messages to free space on a full disk. */
 static bool
 is_evicting(const struct js_stream *s)
 {
@@ -81,8 +83,9 @@ overflow_count(struct js_stream *s, uint64_t below, uint64_t messages)
 	s->js->evicted_messages += messages;
 }
 
-/* The bytes by which the stream's block files exceed max_bytes.  0 if it may not evict now, or if
- * that excess is less than the missing disk space. */
+/* How many bytes of old messages the stream may remove because the disk is full: the amount by
+ * which its files exceed max_bytes.  0 if it may remove none now, or if that amount is less than
+ * `shortfall`, the bytes that the disk lacks. */
 static uint64_t
 evictable_bytes(const struct js_stream *s, uint64_t shortfall)
 {
@@ -112,7 +115,7 @@ evict(struct js_stream *s, uint64_t bytes)
 	return (true);
 }
 
-/* ---- making room: first drop ids, then end backups, then evict ---- */
+/* ---- freeing disk space: forget message ids, abort backups, remove old messages ---- */
 
 static bool
 shed_ids(struct lane *files, bool spares_messages)
@@ -129,9 +132,10 @@ shed_ids(struct lane *files, bool spares_messages)
 }
 
 /*
- * Ends the stream's backups if they keep at least a block of removed messages on disk.  Publishes
- * overshoot the free space by less than a block, so a larger shortfall is another program's doing,
- * and ends no backup.
+ * A running backup keeps the files of removed messages on disk.  Aborts the stream's backups, and
+ * returns true, if that frees at least one block.  `shortfall` is the bytes that the disk lacks.
+ * Publishes alone cause less than a block of it, so with more, another program has filled the disk,
+ * and the backups are spared.
  */
 static bool
 end_backups(struct js_stream *s, uint64_t shortfall)
@@ -145,7 +149,7 @@ end_backups(struct js_stream *s, uint64_t shortfall)
 }
 
 static bool
-give_way(struct js_stream *s)
+free_disk_space(struct js_stream *s)
 {
 	uint64_t shortfall = store_shortfall(s->lane->store), excess = evictable_bytes(s, shortfall);
 
@@ -163,12 +167,13 @@ overflow_make_room(struct js_stream *s)
 		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
 	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.next_attempt_at)
 		return (RESULT_OK);
-	/* Dropping ids touches other threads' streams, so retry on the hub's thread. */
+	/* Freeing space may drop the message ids of any stream, including those that other threads
+	 * are serving now.  So retry on the hub's thread. */
 	if (s->lane->forked)
 		return (RESULT_AGAIN);
 	if (!lane_has_room(s->lane, 0))
 		return (WAIT_ROOM);
-	STEPS_UNIT(gives_way = give_way(s));
+	STEPS_UNIT(gives_way = free_disk_space(s));
 	if (gives_way)
 		store_expect_space(store, UINT64_MAX);
 	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT)

@@ -29,8 +29,8 @@ enum result overflow_make_room(struct js_stream *);
  */
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
 
-/* overflow_count - adds the messages that an unfiltered purge removed below `below` to the
- * statistics, if that purge was an eviction. */
+/* overflow_count - call it when an unfiltered purge has removed `messages` below sequence `below`.
+ * If the purge was made to free space on a full disk, they are counted for monitoring. */
 void overflow_count(struct js_stream *, uint64_t below, uint64_t messages);
 
 #endif

@@ -14,8 +14,8 @@ static const struct {
 	PROPOSAL_LIST(ROW)
 };
 
-/* Notes that a proposal has changed the stream.  Its consumer, if suspected of an earlier crash, is
- * cleared, since it evidently works. */
+/* Notes that the stream has changed.  If the change concerned a consumer that is suspected of
+ * causing an earlier crash, the suspicion is dropped, since the consumer evidently works. */
 static void
 track_change(const struct proposal *p)
 {

@@ -7,8 +7,8 @@
 #include "common/base/cursor.h"
 #include "natsd-js/stream/task.h"
 
-/* Prefixes of keys whose values contain nothing of a message: only numbers, hashes, and the names
- * and reply subjects of readers. */
+/* Prefixes of a stream's metadata keys whose values contain no subject, header or payload of a
+ * message, so that erasing a message can leave them alone. */
 static const char *const impersonal[] = {
 	"cursor/", "open/", "pull/", "replica/", "losses", "letters/", "mirror/", "source/", "bypassed",
 };

@@ -18,7 +18,9 @@
  * With more consumers, even a short stream is purged in slices, since each is told of each message.
  */
 #define PURGE_CONSUMERS 32u
-#define SWEEP_GAP_MAX 4096u /* most sequences by which task_extend_sweep widens a task */
+/* A queued scan for unneeded messages is extended to a message at most this many sequences past its
+ * end. */
+#define SWEEP_GAP_MAX 4096u
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored size of a task, without its strings */
 #define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
@@ -136,15 +138,17 @@ task_limits_slice(struct js_stream *s, const struct str *subject, struct err *er
 	return (RESULT_ERROR);
 }
 
-/* Enforces the limits on the whole stream.  Dropping whole blocks reports no single messages, so
- * each consumer then drops its deliveries of the removed ones. */
+/* Enforces the limits on the whole stream.  The store may delete whole block files without
+ * reporting each message, so afterwards every consumer drops its unacknowledged deliveries of
+ * removed messages. */
 static enum result
 all_limits_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	enum result r = t->followers.walk != NULL ? RESULT_OK : task_limits_slice(s, NULL, err);
 	struct js_consumer *c;
 
-	/* The reply shows the number of subjects, so wait until they are counted. */
+	/* The reply to a stream update shows the number of subjects, so wait until the store has
+	 * counted them. */
 	if (r == RESULT_OK && stream_is_recounting(s->stored))
 		return (WAIT_STREAM);
 	while (r == RESULT_OK && (c = walk_next(&t->followers.walk, &s->consumers)) != NULL) {
@@ -322,8 +326,10 @@ append_task(struct buf *value, const struct task *t, uint64_t epoch)
 	value->len += wr_len(&out);
 }
 
-/* Each commit stores the list anew, so beyond LISTED_BYTES tasks are merged, where possible, into
- * one of each kind for the whole stream.  Returns the tasks' stored_feature bits. */
+/* Appends the encoded tasks to `value`.  The list is stored again with each commit, and so must
+ * stay small: beyond LISTED_BYTES, tasks that enforce limits or retention are replaced by one of
+ * each kind for the whole stream.  Returns the stored_feature bits that a release needs to load the
+ * list. */
 static unsigned
 encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
 {
@@ -456,9 +462,9 @@ block_first(struct js_stream *s)
 	timer_advance(&s->lane->background, &s->unblock_timer, s->js->now + BLOCKED_NS);
 }
 
-/* One slice of the first task.  RESULT_OK: it has left the queue. */
+/* Runs one slice of the stream's first queued task.  RESULT_OK: the task has left the queue. */
 static enum result
-advance_first(struct js_stream *s)
+run_first_task_slice(struct js_stream *s)
 {
 	struct task *t = STAILQ_FIRST(&s->tasks);
 	struct err err = { .sys = 0 };
@@ -483,7 +489,7 @@ advance(struct js_stream *s)
 	const struct task *t = STAILQ_FIRST(&s->tasks);
 	const struct js_consumer *c = t->kind == TASK_START ? js_consumer_find(s, t->filter.text) : NULL;
 	struct stream_bypass bypass = consumer_begin_bypass(c);
-	enum result result = advance_first(s);
+	enum result result = run_first_task_slice(s);
 
 	js_stream_end_bypass(bypass);
 	return (result);
@@ -498,7 +504,8 @@ tasks_admit_removal(const struct js_stream *s)
 }
 
 /*
- * Runs as many tasks as the slice allows, since each commit has to store the whole remaining list.
+ * Runs as many of the stream's queued tasks as the slice allows.  One per turn would be costly,
+ * since each commit stores the whole list of remaining tasks.
  */
 static enum result
 advance_all(struct js_stream *s)
@@ -547,8 +554,9 @@ task_enqueue(struct js_stream *s, const struct task *from)
 	t->queued_at = s->js->now;
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
-	/* A batch's roll-up goes first, or the limits would remove messages to make room for others
-	 * that the roll-up removes anyway. */
+	/* A purge caused by a Nats-Rollup header in an atomic batch goes first.  Otherwise the
+	 * stream's limits would still count the superseded messages, and remove others
+	 * needlessly. */
 	if (t->overtakes || (s->batch_bytes > 0 && t->kind == TASK_PURGE))
 		STAILQ_INSERT_HEAD(&s->tasks, t, link);
 	else
@@ -680,7 +688,8 @@ removal_defers_reply(struct api_call *c)
 {
 	if (!stream_is_replicated(c->rq->stream))
 		return (task_defers_reply(c));
-	/* The request is finished in the lane that sends its Raft proposal. */
+	/* The Raft proposal for the removal goes out through the lane of memory streams.  Mark the
+	 * request as finished in the same lane, so that one commit has both. */
 	c->rq->lane = js_memory_lane(c->js);
 	c->silent = true;
 	return (true);
@@ -695,7 +704,8 @@ tasks_load(struct js_stream *s)
 	if (stream_get(s->stored, TASKS_KEY, &value) != RESULT_OK)
 		return;
 	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
-		/* Checkpoint numbers restart with the process: get the one to wait for anew. */
+		/* An erasure waits for the store checkpoint numbered t.seq.  Each process numbers
+		 * checkpoints anew, so the stored number has to be replaced. */
 		if (t.kind == TASK_ERASE)
 			t.seq = stream_resume_erasure(s->stored, t.keep);
 		task_enqueue(s, &t);

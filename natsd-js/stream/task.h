@@ -18,8 +18,9 @@ void task_enforce_limits(struct js_stream *, const struct str *subject);
 void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
 void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
-/* task_covers_message - true: the message is part of an atomic batch whose roll-ups and limits are
- * left to tasks, so the caller must not apply them. */
+/* task_covers_message - whether background tasks will apply this message's Nats-Rollup header and
+ * the stream's limits, so that the caller must not.  That happens only within an atomic batch; the
+ * first call that returns true queues the tasks. */
 bool task_covers_message(struct js_stream *, uint64_t seq);
 
 /*
@@ -38,7 +39,8 @@ void task_find_start(struct js_consumer *);
 /* task_finish_reset - drops the consumer's deliveries; it makes no new ones meanwhile. */
 void task_finish_reset(struct js_consumer *);
 
-/* task_requeue - queues all open deliveries of a push consumer; it delivers nothing meanwhile. */
+/* task_requeue - queues all unacknowledged messages of a push consumer for redelivery.  The
+ * consumer delivers nothing until that is done. */
 void task_requeue(struct js_consumer *);
 
 /* task_defers_reply - true: the purge, message deletion or stream update has left a task, which
@@ -72,9 +74,9 @@ bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
 /*
- * tasks_purge_bytes - the bytes that a message adds to the stored task list if it cancels a
- * schedule but is not stored itself.  Their sum in one commit must stay within
- * TASKS_PURGE_BYTES_MAX.
+ * tasks_purge_bytes - a message that cancels a scheduled message, but is not stored itself, needs a
+ * stored purge task.  Returns that task's size; 0 for any other message.  The sum for one commit
+ * must stay within TASKS_PURGE_BYTES_MAX.
  */
 #define TASKS_PURGE_BYTES_MAX ((size_t)STORE_SLACK_BYTES)
 size_t tasks_purge_bytes(const struct proposed_message *);

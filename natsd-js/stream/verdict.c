@@ -50,7 +50,8 @@ verdict_on_store(const struct js_stream *s)
 		v = judge_reading(s);
 	if (v.state == FITNESS_FIT)
 		v = verdict_on_writing(s);
-	/* Gets fail until the blocked removal is retried, even if the disk has recovered. */
+	/* A removal that failed by a disk fault waits for its retry.  Until then, reads of the
+	 * messages it may remove fail, even if the disk has recovered. */
 	if (v.state == FITNESS_FIT && !STAILQ_EMPTY(&s->blocked_tasks))
 		v = verdict_of(FITNESS_UNREADABLE, "a removal waits for the disk");
 	/* Only losses found since the start count here.  Nothing can repair an unreplicated stream,
