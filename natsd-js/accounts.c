@@ -57,8 +57,8 @@ loading_new(struct js_account *a, void (*slice)(struct timer *))
 	return (a->loading);
 }
 
-/* Runs the first slice of loading or unloading an account at once.  Between turns, as during a
- * reload, no step limit applies, so the slice gets a turn of its own. */
+/* Runs the first slice of loading or unloading an account at once.  Work is limited only within a
+ * turn, so a call between turns, as during a reload, begins a turn of its own. */
 static void
 run_first_slice(struct loading *l)
 {
@@ -341,8 +341,9 @@ js_accounts_configure(struct jetstream *js)
 
 /* ---- loading at a reload or a login ---- */
 
-/* Tells the front that the account is ready.  Logins wait for this frame, so the API subscription
- * is sent just before it, and not with the next commit. */
+/* Tells the front that the account is ready.  The front holds back the account's logins until then,
+ * and those clients may call the API at once.  So the $JS.API subscription is sent first, without
+ * waiting for a commit. */
 static void
 report_served(struct js_account *a)
 {

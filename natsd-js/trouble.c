@@ -50,7 +50,8 @@ write_finding(struct json_out *j, enum trouble_kind kind, const char *subject, c
 	json_object_end(j);
 }
 
-/* Counts a finding, and lists it if it is among the first.  `fmt` names the affected object. */
+/* Counts a problem, and lists it if it is among the first LISTED_MAX of its kind.  `fmt` names the
+ * affected object. */
 static void
 note(struct trouble *t, enum trouble_kind kind, const char *detail, const char *fmt, ...)
 {

@@ -28,7 +28,7 @@ enum trouble_kind {
 	TROUBLE_STUCK, TROUBLE_WAITS, TROUBLE_KINDS
 };
 
-struct trouble { /* the state of a survey; zero it to begin */
+struct trouble { /* the state of a search for problems; zero it to begin */
 	struct jetstream *js;
 	struct json_out *j;
 	unsigned stage;
@@ -43,6 +43,6 @@ struct trouble { /* the state of a survey; zero it to begin */
 
 /* trouble_write - writes one slice of the JSON member "trouble".  RESULT_OK: it is complete. */
 enum result trouble_write(struct trouble *, struct jetstream *, struct json_out *);
-void trouble_free(struct trouble *); /* also for an unfinished survey */
+void trouble_free(struct trouble *); /* also if trouble_write has not finished */
 
 #endif

@@ -61,8 +61,9 @@ check_count(struct publish *p, uint64_t count)
 	    api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%" PRId64, most));
 }
 
-/* Returns -1 with an API error unless the batch fits into one commit, together with the stored list
- * of the message schedules that it cancels. */
+/* Returns -1 with an API error if the atomic batch is too large for one commit.  size.journal is
+ * the bytes of its messages; size.purges is the bytes that record which scheduled messages it
+ * cancels. */
 int
 atomic_check_size(struct publish *p, struct atomic_size size)
 {
@@ -141,8 +142,8 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 		(void)publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
 		return (abandon(b, "incomplete"));
 	}
-	/* Check for a full disk here: the store would not refuse the message, since an open batch
-	 * is saved as the stream's key-value state. */
+	/* Check for a full disk here.  The messages of an open batch are saved as the stream's
+	 * metadata, which the store accepts even when it has no space for messages. */
 	if (lane_lacks_space_for(p->stream->lane, USE_MESSAGE)) {
 		(void)publish_refuse(p, API_INSUFFICIENT_RESOURCES);
 		return (abandon(b, "incomplete"));

@@ -12,10 +12,12 @@
 #include "natsd-js/stream/diagnosis.h"
 
 /*
- * How long after a denied delivery the front's reports of later denials may still be on their way.
+ * The front reports each delivery that the subscriber's permissions deny.  For this long after a
+ * report, newer deliveries are assumed to be denied too: their reports may be on the way.
  */
 #define DENIAL_NS (500 * NS_PER_MS)
-#define ANSWER_NS (30 * NS_PER_S)   /* in place of ack_wait, for a consumer without one */
+/* How long a client may take to respond before a consumer without ack_wait counts as stuck. */
+#define ANSWER_NS (30 * NS_PER_S)
 #define BACKLOG_TEXT_MAX 96
 #define PULLS_SEEN 512u
 #define DELIVERIES_SEEN 512u
@@ -132,15 +134,15 @@ gets_no_input(const struct js_stream *s, struct diagnosis *d)
 }
 
 static bool
-has_refused_letters(const struct js_consumer *c)
+has_dead_letter_error(const struct js_consumer *c)
 {
 	return (c->progress.open.letters > 0 && c->refusal != NULL && c->refusal->why[0] != '\0');
 }
 
 static bool
-awaits_letters(const struct js_consumer *c, struct diagnosis *d)
+awaits_dead_letters(const struct js_consumer *c, struct diagnosis *d)
 {
-	if (has_refused_letters(c))
+	if (has_dead_letter_error(c))
 		return (diagnose(d, CAUSE_DEAD_LETTER, 0, COUNT_FMT " cannot be stored under " STR_FMT ": %s.",
 		    COUNT_ARG(c->progress.open.letters, "dead letter"), STR_ARG(consumer_dead_letter(c->config)),
 		    c->refusal->why));
@@ -150,7 +152,8 @@ awaits_letters(const struct js_consumer *c, struct diagnosis *d)
 }
 
 /*
- * True if a newer message was delivered after the last message that used up max_deliver timed out.
+ * Finds the last message that has used up max_deliver.  Returns true if a newer message was
+ * delivered after that one's ack_wait ran out, or if none is found.
  */
 static bool
 has_moved_on(const struct js_consumer *c)
@@ -197,7 +200,7 @@ explain_idleness(const struct js_consumer *c, struct diagnosis *d)
 	const struct str *filters = consumer_filters(c->config, &n);
 	const char *origins = c->stream->sources.count > 0 ? "; the stream's own diagnosis says whether it is copying" : "";
 
-	if (gets_no_input(c->stream, d) || awaits_letters(c, d) || has_delivered_all(c, d) ||
+	if (gets_no_input(c->stream, d) || awaits_dead_letters(c, d) || has_delivered_all(c, d) ||
 	    stream_diagnose_filters(c->stream, filters, n, d))
 		return;
 	if (p->next_seq - 1 > last)
@@ -226,7 +229,7 @@ awaits_keys(const struct js_consumer *c, struct diagnosis *d)
 
 	if (c->order == NULL || c->left > 0 || open->queued > 0 || order_keys_first_ready(open->keys) != NULL)
 		return (false);
-	return (awaits_letters(c, d) || diagnose(d, CAUSE_KEYS_IN_USE, c->delivered_wall, ORDER_KEY " holds " COUNT_FMT
+	return (awaits_dead_letters(c, d) || diagnose(d, CAUSE_KEYS_IN_USE, c->delivered_wall, ORDER_KEY " holds " COUNT_FMT
 	    " back, behind the unacknowledged deliveries of " COUNT_FMT ".", COUNT_ARG(consumer_left(c), "message"),
 	    COUNT_ARG(open->bookmarks, "key")));
 }
@@ -369,14 +372,15 @@ explain_backlog(struct js_consumer *c, struct diagnosis *d)
 		    COUNT_ARG(undelivered(c), "message"));
 }
 
-/* Adds to the diagnosis that dead letters cannot be stored.  An operator must learn of that even if
- * other messages flow, or are held up for another reason. */
+/* Adds to the diagnosis that the consumer's dead letters (messages it has given up and forwards to
+ * another stream) cannot be stored.  An operator must learn of that even while other messages
+ * flow. */
 static void
-add_refused_letters(const struct js_consumer *c, struct diagnosis *d)
+add_dead_letter_error(const struct js_consumer *c, struct diagnosis *d)
 {
 	struct diagnosis other = *d, letters;
 
-	if (d->cause == CAUSE_DEAD_LETTER || !has_refused_letters(c) || !awaits_letters(c, &letters))
+	if (d->cause == CAUSE_DEAD_LETTER || !has_dead_letter_error(c) || !awaits_dead_letters(c, &letters))
 		return;
 	(void)diagnose(d, other.cause == CAUSE_DELIVERING ? CAUSE_DEAD_LETTER : other.cause, other.since_wall, "%s %s",
 	    other.reason, letters.reason);
@@ -391,7 +395,7 @@ explain(struct js_consumer *c, struct diagnosis *d)
 		else
 			explain_backlog(c, d);
 	}
-	add_refused_letters(c, d);
+	add_dead_letter_error(c, d);
 }
 
 void
@@ -411,7 +415,7 @@ expects_answer(const struct js_consumer *c, const struct diagnosis *d)
 	int64_t patience = c->config->ack_wait > 0 ? c->config->ack_wait : ANSWER_NS;
 
 	if (d->cause == CAUSE_DEAD_LETTER)
-		return (!has_refused_letters(c));
+		return (!has_dead_letter_error(c));
 	/* An MQTT session has no subscriber while its device is offline, which is normal. */
 	if (d->cause == CAUSE_NO_SUBSCRIBER && str_starts(c->stream->name, STR("$MQTT_")))
 		return (true);

@@ -13,11 +13,13 @@
 
 #define CURSOR_STEPS 32u /* work steps charged for storing a consumer's position */
 #define LOSS_STEPS 4u
-/* An atomic batch may update this many times as many consumers at once as a single message may. */
+/* One stored message may update only a limited number of consumers immediately.  All messages of an
+ * atomic batch together may update this many times that number. */
 #define BATCH_SHARES 32u
 
 /*
- * True once for each search of the filter tree, in which several filters of a consumer may match.
+ * A search for the consumers that match a subject finds a consumer once for each matching filter.
+ * Returns true only the first time that the current search finds this consumer.
  */
 static bool
 first_visit(struct js_consumer *c)
@@ -35,7 +37,8 @@ count_down(void *left, void *consumer)
 	return ((*(uint64_t *)left)-- > 0);
 }
 
-/* The most consumers that one arrival or removal may update at once. */
+/* The most consumers that are updated immediately when a message is stored or removed.  If more are
+ * affected, the update is queued. */
 static uint64_t
 most_visited(const struct js_stream *s)
 {
@@ -217,8 +220,9 @@ consumer_track_refiltered(struct js_consumer *c)
 		c->stream->refiltered_below = c->progress.settled_from;
 }
 
-/* Whether the consumer may still have to deliver a message up to `last`.  No message below skip_to
- * matches its filters, but skip_to is outdated while stream changes are queued for the consumer. */
+/* Whether the consumer may still have to deliver a message with a sequence up to `last`.  Normally
+ * no undelivered message below c->skip_to matches its filters.  That does not hold while the
+ * consumer has yet to process queued notices of new messages. */
 static bool
 may_await(const struct js_consumer *c, uint64_t last)
 {
@@ -254,8 +258,8 @@ consumers_lose(struct js_stream *s, uint64_t first, uint64_t last, struct str su
 		STEPS_UNIT(lose_at_once(s, &loss));
 }
 
-/* Applies a queued stream change to a consumer.  The consumer may be past the message already, if
- * its own search found that message damaged. */
+/* Tells a consumer of a stored or removed message whose notice had been queued.  The consumer may
+ * be past that message already, if it has tried to read it and found it damaged. */
 void
 consumer_follow_late(struct js_consumer *c, const struct stream_change *change)
 {

@@ -48,9 +48,9 @@ news_is_outstanding(const struct js_stream *s)
 
 /* ---- one consumer ---- */
 
-/* Whether the commit has room to apply a queued stream change to the consumer.  Only the removal of
- * a delivered message needs any.  While the journal fails it is always true, so that reads and
- * purges do not wait. */
+/* Whether the open commit has room for what the consumer stores on learning of `change`.  Only the
+ * removal of a delivered message makes it store anything.  While the journal cannot be written the
+ * result is true, or reads and purges would wait for room indefinitely. */
 static bool
 has_room_for(struct js_consumer *c, const struct stream_change *change)
 {
@@ -121,8 +121,8 @@ losses_changed(struct news *n)
 	lane_dirty(n->stream->lane, &n->dirty, LOSS_BYTES + (n->dirty.listed ? 0 : n->list.len * 3 + STORE_CHANGE_BYTES));
 }
 
-/* Whether a stored removal still holds: a repair from another replica may have restored the
- * message. */
+/* Whether a message that is recorded as removed is still absent: a repair may have fetched it again
+ * from another replica.  A range of several messages is assumed to be absent. */
 static bool
 is_gone(struct js_stream *s, const struct stream_change *loss)
 {

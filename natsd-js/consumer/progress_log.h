@@ -18,8 +18,8 @@ struct consumer_event {
 	enum {
 		EVENT_PROPOSAL, /* `proposal` is about to be applied */
 		/* The consumer's position in the stream, or the range that it reads, has changed.
-		 * `key`, if set, identifies a group of messages that are delivered in order; at.seq
-		 * is now the first of them that is held back. */
+		 * For a consumer that delivers messages with the same key one at a time, `key` may
+		 * identify such a key; at.seq is then the first message that waits for it. */
 		EVENT_POSITION,
 		EVENT_LOSS,	/* the message of the delivery `at` is gone */
 		/* The message of delivery `at` is given up, and is to be sent on as a dead
@@ -42,8 +42,9 @@ struct consumer_log_status {
 	/* The consumer's progress as far as the log has committed it.  The leader's working copy
 	 * may be further on. */
 	struct progress *progress;
-	/* Below this sequence, messages that match the present filters may have been skipped
-	 * without an acknowledgement. */
+	/* Below this sequence, the consumer may have skipped messages that match its present
+	 * filters, for example because it had other filters then.  Those were never
+	 * acknowledged. */
 	uint64_t settled_from;
 	bool replaying;	       /* the log is being replayed, so `progress` is not current yet */
 	/* `progress` is not reliable yet: the log has still to record where the consumer starts, or

@@ -15,8 +15,8 @@
 /* The longest that a publish waits for space on a full disk; clients time out after 5 s. */
 #define ROOM_WAIT_MAX_NS (4 * NS_PER_S)
 
-/* Chooses the lane whose commit the request's reply waits for.  A reply that shows only durable
- * state takes the memory streams' lane, where it waits for no sync. */
+/* Chooses the lane whose commit the request's reply waits for.  A reply that depends on no
+ * uncommitted change to a file stream takes the lane of memory streams, which waits for no disk. */
 static struct lane *
 lane_for(const struct request *rq)
 {
@@ -29,7 +29,8 @@ lane_for(const struct request *rq)
 	if (rq->gate != NULL || (rq->kind & (REQUEST_CLUSTER | REQUEST_URGENT)) ||
 	    (s != NULL && stream_is_replicated(s) && (rq->kind & REQUEST_READS)))
 		return (memory);
-	/* While the journal fails, a read does not wait for the stream's last changes. */
+	/* A read waits until the stream's last changes are committed, unless the journal cannot be
+	 * written: the wait might then never end. */
 	if (s != NULL)
 		return ((rq->kind & REQUEST_READS) && (s->commit <= s->lane->sent || s->lane->failure != NULL) ?
 		    lane_at(memory, s->lane->owner) : s->lane);
@@ -41,9 +42,9 @@ lane_for(const struct request *rq)
 	return (js_account_is_unsettled(rq->account) ? files : memory);
 }
 
-/* Assigns a request for a consumer to its stream if that is still loading, so that the request
- * waits.  After a restart the front keeps the old subscriptions, so such requests can arrive
- * early. */
+/* For a request that matches no subscription: if it names a consumer of a stream that is still
+ * being loaded, sets rq->stream, so that it waits for the load.  Such requests arrive after a
+ * restart of natsd-js, because the front keeps the earlier process's subscriptions. */
 static void
 await_consumer(struct request *rq)
 {
@@ -75,8 +76,9 @@ request_route(struct request *rq)
 		e->owner.ops->route(rq);
 }
 
-/* Replies "no responders" when the subscription is gone, unless another one may still answer.  For
- * example, the API answers the request that deletes a stream which captures "$JS.>". */
+/* Replies "no responders" to a request whose subscription has been closed, unless the message also
+ * went to another subscription, which may answer.  For example, a request to delete a stream that
+ * captures "$JS.>" goes both to that stream and to the API. */
 static void
 answer_without_endpoint(const struct request *rq)
 {
@@ -130,8 +132,8 @@ repair_fails(const struct js_stream *s)
 	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS);
 }
 
-/* Why the request must be refused; NULL: it need not be.  If it waited instead, it would hold up a
- * later removal that frees space. */
+/* Returns the storage fault for which the request must be refused, or NULL.  Requests run in order,
+ * so one that waited for the fault to end would block a later removal that could end it. */
 static const char *
 refusal_of(const struct request *rq)
 {
@@ -149,8 +151,9 @@ is_busy_for(const struct request *rq)
 	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
 }
 
-/* Tries to free disk space for a publish.  Each removal may make room for only a few waiting
- * publishes, so one that has waited too long goes on, and the store refuses it. */
+/* If the disk is full, tries to free space for a publish; RESULT_OK: stop waiting.  Earlier
+ * publishes may use up the freed space again and again.  So after ROOM_WAIT_MAX_NS the publish goes
+ * on regardless, and the store refuses it if the disk is still full. */
 static enum result
 make_room(const struct request *rq)
 {

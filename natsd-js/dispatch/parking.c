@@ -85,9 +85,9 @@ exceeds_configured(const struct request *rq, const struct request_queue *q)
 }
 
 /*
- * Waiting requests move from the rings to the spill (common/hub/spill.h).  A full ring slows its
- * senders down, so only the spill needs a limit.  An account may use no more of the spill than
- * remains free for other accounts.
+ * Whether the request must be refused because waiting requests use too much of the spill, the
+ * memory to which the hub moves them to free its rings.  Each queue has a limit, and an account may
+ * use no more of the spill than remains free for other accounts.
  */
 static bool
 exceeds_spill(const struct request *rq, const struct request_queue *q)
@@ -155,8 +155,8 @@ retry_first(struct request_queue *q)
 	steps_take(RETRY_STEPS);
 	request_route(rq);
 	batches_wait = rq->stream != NULL && rq->stream->batches[0].count + rq->stream->batches[1].count > 0;
-	/* The request was first in its queue, so it may go straight to its stream's queue without
-	 * overtaking an earlier request in the account's. */
+	/* queue_of() may choose the account's queue, to keep a request behind earlier ones there.
+	 * This request was first in its queue, so it can go straight to its stream's. */
 	own = rq->stream != NULL && !rq->slow ? &rq->stream->requests.parked : queue_of(rq);
 	if (own != q)
 		request_drop_lookup(rq);
@@ -165,8 +165,9 @@ retry_first(struct request_queue *q)
 		done = request_run(rq);
 		hub_work(rq->js->hub, &rq->place, false);
 	}
-	/* Wake the work that may wait for this request: purges and publishes wait for slow reads,
-	 * and a batch does not time out while requests are queued. */
+	/* Wake the work that may be waiting for this request.  Purges and publishes wait for reads
+	 * that take several slices, and an open publish batch postpones its timeout while its
+	 * stream has requests queued. */
 	if ((done && rq->slow) || (batches_wait && (done || own != q || rq->slow)))
 		js_signal(rq->js, WAIT_STREAM);
 	if (done) {

@@ -19,8 +19,8 @@
 
 #define KEY_PREFIX STR("timer/")
 #define SEARCHED_KEY STR("timers")
-/* The longest sleep of a schedule's timer, in case follow_clock has missed the schedule because the
- * hash table changed during its walk. */
+/* The longest sleep of a schedule's timer.  When the wall clock is set, all timers are recomputed,
+ * but that pass can miss a schedule if others are added or removed meanwhile. */
 #define RECHECK_NS (3600 * NS_PER_S)
 #define CLOCK_CHECK_NS (5 * NS_PER_S)
 #define GRID_NS (4 * NS_PER_MS)
@@ -31,7 +31,9 @@ struct schedule {
 	struct timer timer;
 	uint64_t seq;
 	int64_t at; /* next firing, in ns since the epoch */
-	int64_t sooner; /* an earlier firing, if `at` came from a clock that was ahead; else 0 */
+	/* If the wall clock was set back after `at` was computed: the next firing by the present
+	 * clock.  Otherwise 0. */
+	int64_t sooner;
 	struct str subject;
 };
 
@@ -41,7 +43,9 @@ struct schedules {
 	 * The range of (wall - monotonic time) at which timers were set, to detect a clock change.
 	 */
 	int64_t least_offset, most_offset;
-	size_t rearm_at; /* cursor in by_subject while all timers are set anew; else 0 */
+	/* While all timers are recomputed after a clock change: the position in by_subject.  Else
+	 * 0. */
+	size_t rearm_at;
 	struct js_stream *stream;
 	struct id_table by_subject;
 	uint64_t seed; /* random hash seed, so that clients cannot make subjects collide */
@@ -131,8 +135,9 @@ arm(struct schedule *e)
 	    (at / GRID_NS + 1) * GRID_NS + (int64_t)(e->seq % GRID_NS));
 }
 
-/* As arm(), for a time that may come from a clock that was ahead.  If the stream has timestamps in
- * the future, the timer fires at once to check the time. */
+/* Sets the schedule's timer, where e->at may have been computed while the wall clock was wrongly
+ * ahead.  Message timestamps in the future are a sign of that; the timer then fires at once, so
+ * that its callback can correct the time. */
 static void
 arm_unchecked(struct schedule *e)
 {
@@ -312,7 +317,8 @@ schedules_erase(struct js_stream *s, uint64_t seq)
 }
 
 /*
- * Cancels the schedules before the stream's first message, after a removal that named no subjects.
+ * Cancels the schedules whose defining messages lie before the stream's first sequence.  It runs
+ * after bulk removals, which do not report each message.
  */
 static void
 prune(struct timer *t)
@@ -392,7 +398,8 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 		return (WAIT_ROOM);
 	if ((r = publish_own(s, h.schedule_target, m.headers, m.payload)) != RESULT_OK)
 		return (r);
-	/* On a replicated stream, the schedule ends when its message is committed. */
+	/* A one-time schedule has now fired.  On a replicated stream it stays until Raft has
+	 * committed the message just published. */
 	if (!repeats)
 		return (stream_is_replicated(s) ? WAIT_PEER : RESULT_NONE);
 	e->at = next;
@@ -407,8 +414,9 @@ schedules_follow(struct js_stream *s, int64_t time)
 		s->schedules->fired_until = time;
 }
 
-/* Moves a repeating schedule past the firings of another server, which end at fired_until.  It
- * computes the time, since the messages that announced it may have been removed. */
+/* Advances a repeating schedule past fired_until, the time up to which another server has fired it.
+ * The next time is computed from the schedule's own message `m`.  The fired messages name that time
+ * in a header too, but may have been removed. */
 static void
 skip_fired(struct schedule *e, struct store_message *m, struct arena *memory)
 {
@@ -424,8 +432,9 @@ skip_fired(struct schedule *e, struct store_message *m, struct arena *memory)
 	}
 }
 
-/* After the clock was set back: the next firing by the present clock, if e->at is more than a
- * minute plus two repetitions away.  Otherwise 0, so that a small correction repeats no firing. */
+/* Detects that the wall clock was set back: the planned firing e->at is then more than a minute
+ * plus two repetitions away.  If so, returns the next firing by the present clock; otherwise 0.
+ * The margin keeps a small correction from repeating a firing. */
 static int64_t
 time_after_correction(const struct schedule *e, const struct store_message *m)
 {
@@ -442,8 +451,9 @@ time_after_correction(const struct schedule *e, const struct store_message *m)
 	return (schedule_next(&h, wall, wall, &at, &repeats) == 0 ? at : 0);
 }
 
-/* Handles a clock that was set back.  e->sooner replaces e->at only once it is due, since the
- * present clock may be the wrong one. */
+/* If the wall clock was set back, notes in e->sooner the schedule's next firing by the present
+ * clock.  That time replaces the planned one, e->at, only once it is due, since the clock may yet
+ * be set forward again. */
 static void
 follow_correction(struct schedule *e, const struct store_message *m)
 {

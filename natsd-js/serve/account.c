@@ -16,8 +16,9 @@ js_account_want(struct jetstream *js, struct str name)
 {
 	const struct js_account *a = name_list_find(&js->accounts, name);
 
-	/* A standalone server also asks for a known account without JetStream: its front may have
-	 * refused the JWT's limits, unaware that the account has stored streams. */
+	/* A standalone server asks for the JWT even if the account is known but has JetStream
+	 * disabled.  The front may have refused the JWT's limits only because it did not know that
+	 * the account has stored streams. */
 	if ((a != NULL && a->configured && (a->limits.enabled || !js->standalone)) ||
 	    !nkey_is(name, NKEY_ACCOUNT) || hub_front(js->hub, 0) == NULL)
 		return (false);

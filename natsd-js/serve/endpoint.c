@@ -6,14 +6,15 @@
 #include "common/subject/subject.h"
 #include "natsd-js/serve/account.h"
 
-/* The longest wait for other servers to confirm endpoints_withdraw.  A hung server never confirms,
- * and clients retry a refused publish for only twice this time. */
+/* After unsubscribing, the longest wait for other servers to confirm that they have stopped
+ * forwarding messages.  A hung server never confirms.  Meanwhile publishes find no responders, and
+ * clients retry those for only twice this time. */
 #define WITHDRAWAL_NS (250 * NS_PER_MS)
 #define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
 
-/* Whether the front accepts a subscription to this subject.  Clients choose subjects, and an
- * invalid one would have natsd-js restarted. */
+/* Whether the front accepts a subscription to this subject, which a client may have chosen.  The
+ * front would treat an invalid one as a fault of natsd-js, and have that process restarted. */
 static bool
 is_sendable(struct str subject)
 {
@@ -31,9 +32,10 @@ lane_of(const struct endpoint_owner *o)
 }
 
 /*
- * Whether a SUB must be sent at once, without a commit.  Logins wait while an account is loading;
- * and once all streams are loaded after a restart, the front drops the subscriptions that were not
- * sent again.
+ * Whether a SUB must go to the front at once, without waiting for a commit.  That is so while the
+ * account or stream is being loaded, because the front needs the SUB before loading ends: it then
+ * admits waiting clients and, after a restart of natsd-js, drops the subscriptions that were not
+ * renewed.
  */
 static bool
 is_awaited(const struct endpoint_owner *o)
@@ -41,9 +43,9 @@ is_awaited(const struct endpoint_owner *o)
 	return (o->account->loading != NULL || o->is_loading);
 }
 
-/* Sends a SUB to the front: at once if it is urgent, else with the commit.  A SUB that is sent at
- * once could overtake an UNSUB in the outbox, from an account that was just unloaded.  In that case
- * the SUB is also queued behind it. */
+/* Sends a SUB to the front: at once while the account or stream is being loaded, else with the
+ * commit.  If the account was just unloaded, the outbox may still hold an UNSUB, which would cancel
+ * the SUB sent at once.  So if the outbox is not empty, the SUB is queued there too. */
 static void
 subscribe(const struct endpoint_owner *o, const struct frame_sub *sub)
 {
@@ -212,9 +214,9 @@ watch_report(struct jetstream *js, const struct frame_heard *f)
 }
 
 /*
- * Starts the walks that send all subscriptions and watches to a new front.  Endpoints opened
- * meanwhile join the tail of their list and are visited, since one that replaces another sends no
- * SUB itself.  New watches are sent at once, so they join the head and are not visited.
+ * Prepares to send all subscriptions (endpoints) and interest watches to a new front, which takes
+ * several turns.  An endpoint opened meanwhile may send no SUB of its own, so it joins the tail of
+ * its list, where this pass finds it.  A new watch is always sent at once, so it joins the head.
  */
 void
 endpoints_begin_announcing(struct jetstream *js)

@@ -72,8 +72,9 @@ struct watch {
 	uint64_t change; /* number of the front's newest report; 0: none yet */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
-	/* Call `changed` for the first report even if the subject has subscribers.  Matters only
-	 * with `matching`, which otherwise assumes that it has. */
+	/* A watch with `matching` normally starts by assuming that there are subscribers, and calls
+	 * `changed` only when there are none.  With this flag the initial state is always
+	 * reported. */
 	bool doubts;
 	bool is_lost;		   /* the front could not be asked */
 	struct str subject, queue; /* borrowed until watch_end */

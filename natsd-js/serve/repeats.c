@@ -16,8 +16,9 @@
 struct kept {
 	STAILQ_ENTRY(kept) link;
 	uint64_t key;
-	/* In the `awaited` list: the key under which the reply will be kept.  In `served`: the key
-	 * of the last attempt with this Nats-Request-Id. */
+	/* A second hash key.  For a request that awaits its reply: the key under which the reply
+	 * will be kept.  For a Nats-Request-Id in the `served` list: the key of the last request
+	 * that carried this id.  Otherwise 0. */
 	uint64_t request;
 	uint32_t account;
 	struct js_account *counted; /* account charged for the memory; NULL after a restart */
@@ -187,7 +188,9 @@ repeats_answer(struct request *rq)
 
 	if (k == NULL || k->until <= rq->js->now || k->account != rq->account->id)
 		return (false);
-	rq->lane = k->lane; /* the repeated reply must not overtake the first one's commit */
+	/* Use the original reply's lane, so that this copy also waits until the change is
+	 * durable. */
+	rq->lane = k->lane;
 	if (request_needs_room(rq, 0))
 		request_reply(rq, k->headers, k->payload);
 	return (true);
@@ -209,8 +212,9 @@ add_served(struct jetstream *js, uint64_t key, uint64_t attempt)
 	list_add(served, &(struct kept){ .key = key, .request = attempt, .until = js->now + SERVED_NS });
 }
 
-/* Whether an earlier attempt with the same Nats-Request-Id was served within KEPT_NS, possibly by
- * another server.  Every server receives each request, so it knows which attempt had which id. */
+/* Whether the request is a client's retry of one that was served within KEPT_NS, possibly by
+ * another server.  The first lookup finds the earlier request with the same Nats-Request-Id, and
+ * the second whether that request was served. */
 static bool
 repeats_served_attempt(const struct request *rq)
 {

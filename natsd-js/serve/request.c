@@ -36,7 +36,8 @@ request_reply(const struct request *rq, struct str headers, struct str payload)
 	struct frame_pub pub = { .account = rq->msg.account, .subject = rq->msg.reply,
 		.headers = headers, .payload = payload };
 
-	/* A reply under $JS. would be a request with the server's rights. */
+	/* Never reply to a subject under $JS.: a client could otherwise make the server publish a
+	 * JetStream request that the client's permissions forbid. */
 	if (pub.subject.n == 0 || str_starts(pub.subject, STR("$JS.")))
 		return;
 	gate_publish(rq->gate, rq->lane, &pub);
@@ -111,8 +112,9 @@ bool
 request_claims(struct request *rq, struct lane *lane)
 {
 	rq->lane = lane;
-	/* A memory stream waits until changes to the set of file streams are durable.  Otherwise a
-	 * crash could leave two streams with the same name or subjects. */
+	/* A memory stream must wait while a creation, update or deletion of one of the account's
+	 * file streams is not durable.  A crash could undo that change, and bring back a file
+	 * stream with the same name or subjects. */
 	return (!request_defer(rq, lane->index == STORAGE_MEMORY && js_account_is_unsettled(rq->account) ? WAIT_ROOM :
 	    lane_room(lane, 2 * request_size(rq))));
 }

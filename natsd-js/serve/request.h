@@ -30,16 +30,19 @@ enum request_kind {	  /* flags, which may be combined */
 	REQUEST_URGENT = 0x10000,
 	/* With REQUEST_READS: it changes a Raft group's leader or members, though no store. */
 	REQUEST_MOVES = 0x20000,
-	REQUEST_LISTS = 0x40000,  /* it lists streams or consumers, and has to show each change that was answered */
+	/* A request for a list of streams or consumers.  The list must include every change whose
+	 * success has been reported to a client. */
+	REQUEST_LISTS = 0x40000,
 	/* A removal other than a stream's purge or deletion.  It may use the disk space reserved
 	 * for removals (common/disk/space_level.h). */
 	REQUEST_REMOVES = 0x80000,
-	/* It concerns a consumer that does not outlive the server, so its reply need not wait for a
-	 * sync, unless take() calls lane_cancel_bypass. */
+	/* The request concerns a consumer whose state is lost when the server stops.  Its reply
+	 * need not wait for a disk sync, unless the handler calls lane_cancel_bypass. */
 	REQUEST_VOLATILE = 0x100000,
 };
 
-/* Output that waits for a replicated log, and is dropped if this server stops leading it. */
+/* Holds back output until a Raft log has committed the changes behind it.  The output is dropped if
+ * this server stops leading that log. */
 struct gate {
 	void (*publish)(struct gate *, struct frame_pub *);
 };
@@ -63,7 +66,9 @@ struct request {
 	int64_t parked_at;    /* when it was first queued to wait; 0: never */
 	uint64_t awaited; /* number of the Raft proposal that a list or get waits for; 0: none */
 	bool poisoned;	      /* it has crashed natsd-js before, so it is refused */
-	bool untimed;	      /* the front gave no arrival time; msg.tail.arrived may be too late */
+	/* The front gave no arrival time, so msg.tail.arrived is an estimate, which may be too
+	 * late. */
+	bool untimed;
 	bool slow;	      /* it needs several slices, so later requests may overtake it */
 	bool searches;	      /* the request is a message get that needs several slices */
 	uint64_t progress;    /* how much of the reply is sent; see request_save_progress */
@@ -82,11 +87,14 @@ struct request {
 	const char *refusal; /* why the request has to be refused; NULL: it need not be */
 	struct gate *gate;   /* holds its replies until a Raft log commits; may be NULL */
 	/*
-	 * A publish of a busy account that could delay a quiet account's (dispatch/commit_share.h).
+	 * The request is a publish of an account that writes a lot, while another account writes
+	 * little.  Its share of each commit is then limited, to keep the other's latency low.
 	 */
 	bool crowds;
 	enum result result; /* RESULT_OK, or what the request waits for before it runs again */
-	bool adopted; /* take() has handed it on; other code replies and calls lane_finish() */
+	/* The handler has passed the request to other code, which replies and calls
+	 * lane_finish(). */
+	bool adopted;
 };
 
 struct request_queue { /* zeroed: empty */
@@ -103,7 +111,8 @@ struct request_queues { /* the waiting requests of a stream or an account */
 /* Lets one request keep its stream unchanged over several slices (stream/hold.h). */
 struct hold {
 	bool active;
-	/* Monotonic time since which requests have kept the stream unchanged without a pause. */
+	/* Monotonic time since which requests have locked the stream one after another, with no
+	 * pause for the stream's other work. */
 	int64_t series_at;
 	int64_t last_slice_at;
 	unsigned last_turn;
@@ -127,8 +136,8 @@ struct lookup {
  * leader may have served it, so it must have no effect. */
 bool request_predates(const struct request *, int64_t leads_since);
 
-/* request_may_predate - whether the request may be older than this server's leadership: it came
- * over a route that had not yet answered the PING which follows each takeover. */
+/* request_may_predate - whether the request may have been sent before this server became leader.  A
+ * new leader has a PING sent on its routes, and what arrives before the PONG may be older. */
 bool request_may_predate(const struct request *, int64_t took_over_at);
 void request_count_stale(const struct request *);
 
@@ -167,10 +176,11 @@ bool request_claims(struct request *, struct lane *);
 bool request_claims_space(struct request *, struct lane *);
 
 /*
- * For a take() that needs several slices.  Its state is a struct lookup (stream/message_get.h).
- * request_yield - as request_defer, and later requests may overtake it from then on.
- * request_yield_search - the same for a get, which its connection's later publishes wait for.
- * request_save_progress - it has sent a part of its reply.  `progress` (56 bits) tells how far, and outlives a crash.
+ * For a request handler that needs several slices, and keeps its state in rq->lookup.
+ * request_yield - as request_defer, and later requests may overtake this one from then on.
+ * request_yield_search - the same for a message get; its connection's later publishes wait for it.
+ * request_save_progress - records how much of the reply is sent, in a number of 56 bits.  After a
+ *	crash the handler finds that number in rq->progress.
  */
 bool request_yield(struct request *, enum result);
 void request_yield_search(struct request *, enum result);

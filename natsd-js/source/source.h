@@ -29,8 +29,9 @@ void sources_configure(struct js_stream *, const struct stream_config *);
 void sources_follow_standby(struct js_stream *);
 void sources_see(struct js_stream *, struct str header);
 
-/* Write and read the sources' positions for a snapshot (position.h), since the copied messages that
- * show them may be removed.  sources_summarize returns the number of positions. */
+/* Write and read, for a Raft snapshot, how far each source has copied its origin (position.h).  The
+ * headers of the copied messages tell that too, but those messages may have been removed.
+ * sources_summarize returns the number of positions written. */
 uint64_t sources_summarize(const struct js_stream *, struct buf *positions);
 void sources_take_summary(struct js_stream *, struct str positions);
 
@@ -65,7 +66,8 @@ void sources_write(struct json_out *, const struct js_stream *, bool with_diagno
 /* ---- within this folder ---- */
 
 enum source_state {
-	SOURCE_SEARCHING, /* it searches the stored messages backwards for its position */
+	/* The source searches the stored messages backwards for the last one that it has copied. */
+	SOURCE_SEARCHING,
 	SOURCE_WAITING,	  /* it waits before it asks the origin for a consumer */
 	SOURCE_ASKING,
 	SOURCE_COPYING,
@@ -110,8 +112,8 @@ struct source {
 	 * of its last message (0: never). */
 	int64_t heartbeat, asked_at, heard_at;
 	unsigned failures;
-	/* How many of this source's consumers on the origin have fallen silent since the source
-	 * last caught up. */
+	/* How often the origin has stopped sending since the source last caught up.  Each time
+	 * doubles the timeout, since on a slow link one message can take long. */
 	unsigned silences;
 	unsigned api_level; /* JetStream API level in its requests; lowered for an older origin */
 	uint64_t stalled_on; /* hash of the flow control subject that the last heartbeats named */

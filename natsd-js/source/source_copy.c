@@ -10,7 +10,8 @@
 #include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/publish.h"
 
-/* A stall is reported once this many heartbeats in a row name the same flow control request. */
+/* The origin's heartbeats name the flow control request that it wants answered.  If this many in a
+ * row name the same one, our replies are not arriving, and an error is reported. */
 #define STALLS_REPORTED 3u
 
 /* Returns the origin sequence up to which messages are copied.  For a mirror that is its own last
@@ -41,7 +42,8 @@ answer_flow(const struct source *src, struct str subject)
 	    .headers = headers_end(headers) });
 }
 
-/* `subject` is the flow control request that the origin's consumer waits for; empty: none. */
+/* Counts the origin's heartbeats that ask for the same flow control reply, and reports an error if
+ * the replies evidently do not arrive.  `subject` is where the reply is due; empty: none is. */
 static void
 track_stall(struct source *src, struct str subject)
 {
@@ -74,8 +76,9 @@ take_heartbeat(struct source *src, struct str headers)
 	(void)num_parse_u64(header_get(headers, STR("Nats-Last-Stream")), 0, STORE_SEQ_MAX, &src->passed_seq);
 	if (stalled.n == 0 && src->lag == 0)
 		src->silences = 0;
-	/* A heartbeat that awaits no flow control reply means that the origin has nothing left to
-	 * send: the pending messages were removed there. */
+	/* The origin sends heartbeats only when idle.  If it does not wait for flow control, it has
+	 * nothing left to send, so a new mirror has caught up: any messages still counted as lag
+	 * were removed from the origin. */
 	if (stalled.n == 0 && src->filling)
 		source_set_lag(src, 0);
 	track_stall(src, stalled);

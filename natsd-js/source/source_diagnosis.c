@@ -85,8 +85,8 @@ has_failed(const struct source *src, struct diagnosis *d)
 
 /* ---- the messages ---- */
 
-/* Whether this stream refuses the next message.  With no lag left, the origin has removed that
- * message, and the refusal no longer counts. */
+/* Whether the copying stream refuses to store the origin's next message; if so, fills in `d`.  If
+ * the origin reports nothing pending, it has removed that message, and the refusal is ignored. */
 static bool
 is_refused(const struct source *src, struct diagnosis *d)
 {

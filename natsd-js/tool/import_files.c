@@ -25,8 +25,8 @@ static const struct import_known in_messages[] = {
 	FILE_NAMED("[1-9]*.idx"), /* lists deleted messages, until nats-server 2.9 */
 	FILE_NAMED("index.db"),	  /* lists deleted messages, since nats-server 2.10 */
 	FILE_NAMED("sched.db"),
-	FILE_NAMED("[1-9]*.fss"), /* not read: subjects, which the messages have too */
-	FILE_NAMED("thw.db"),	  /* not read: expiry times, which the messages have too */
+	FILE_NAMED("[1-9]*.fss"), /* not read: an index of the messages' subjects */
+	FILE_NAMED("thw.db"),	  /* not read: an index of the messages' expiry times */
 	FILE_NAMED("[1-9]*.new"), FILE_NAMED("*.tmp"),
 	END,
 };

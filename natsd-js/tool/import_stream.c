@@ -274,7 +274,8 @@ raise_floor(struct saved_state *state)
 		state->ack_floor = (struct saved_position){ d->consumer_seq - 1, d->stream_seq - 1 };
 }
 
-/* o.dat may list deliveries of removed messages, which would count against max_ack_pending. */
+/* Drops a consumer's deliveries of messages that the stream no longer has.  nats-server's state
+ * file may list such deliveries, and they would count against max_ack_pending. */
 static void
 drop_removed_deliveries(struct saved_state *state, struct stream *stream)
 {

@@ -1,6 +1,7 @@
 /*
- * Whether a nats-server still runs on the source, by its open files and by its command.  Processes that /proc does
- * not show are caught later, when the source has changed.
+ * Checks whether a nats-server still uses the directory to be imported, by each process's open
+ * files and command line.  A server that /proc does not show is noticed only after the import, if
+ * it has changed the directory.
  */
 #include "config.h"
 
@@ -40,8 +41,9 @@ visit_descriptor(void *arg, const char *folder, const char *name, struct err *er
 	target[n] = '\0';
 	if (str_starts(str_of(target + prefix), STR("/" STORE_HOME_NAME "/")))
 		return (0); /* a file of natsd's own store */
-	/* The link's mode shows whether the file is open for writing, and not just by a backup.
-	 * Inodes are compared, since in another container the same path is another file. */
+	/* Only files open for writing count, so that a backup program is ignored; the mode of the
+	 * link in /proc shows that.  Inodes are compared, since in another container the same path
+	 * is another file. */
 	s->found |= lstat(path, &link) == 0 && (link.st_mode & S_IWUSR) != 0 &&
 	    stat(path, &link) == 0 && stat(target, &here) == 0 && link.st_dev == here.st_dev &&
 	    link.st_ino == here.st_ino;

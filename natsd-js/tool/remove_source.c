@@ -1,8 +1,8 @@
 /*
- * Removes the files of the nats-server that natsd has taken over from.
- *
- * Nothing is removed before all checks have passed.  The record of the origin is then renamed, so
- * that the server does not take a half removed source for a changed one, and a later run continues.
+ * Removes nats-server's files after natsd has imported them.  Nothing is removed before all checks
+ * have passed.  The file with the fingerprint of the imported directory is renamed first.
+ * Otherwise natsd would take a half removed directory for one that nats-server has used again.  The
+ * new name also lets an interrupted run be continued.
  */
 #include "config.h"
 
