@@ -18,8 +18,9 @@
 #define HUGE_AGE_NS (100 * NS_PER_MS)
 #define HUGE_SHARES 4u
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
-/* Logs are compacted at this fraction (1/n) of natsd-raft's budget, because snapshots and the
- * journal's previous generation multiply the space that they take. */
+/* The space that natsd-raft may use is divided by this to get the size at which logs are compacted.
+ * The margin is needed because natsd-raft also keeps snapshots and the previous generation of its
+ * journal. */
 #define LOG_BUDGET_PART 8u
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
@@ -81,8 +82,8 @@ send_open(struct group *g)
 	group_open_encode(&out, &(struct group_open){ str_of(o->name), o->account->name, o->traffic_account, o->options,
 	    o->size, peers_encode(&o->peers, ids) });
 	group_command(g, GROUP_OPEN, g->received, (struct str){ bytes, wr_len(&out) });
-	/* Only the first opening is that of a new group: a log that is empty later has been
-	 * lost. */
+	/* Clear the flags of a new group.  If the group is opened again and its log is empty,
+	 * natsd-raft must treat the log as lost. */
 	o->options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
 }
 
@@ -150,15 +151,15 @@ group_observe(struct group *g, bool observer, bool abstains)
 		return;
 	g->observer = observer;
 	g->opening.options = options;
-	/* Wake a replica that waits to leave the group: now that it may not lead, it need not apply
-	 * the rest of the log. */
+	/* A replica that is leaving the group waits until the log is applied, unless it is an
+	 * observer.  Wake it, since it may just have become one. */
 	js_signal(g->js, WAIT_PEER);
 	group_command(g, GROUP_OBSERVE, abstains, STR_NONE);
 }
 
-/* Updates the account that carries the group's traffic, and the members with which the group is
- * reopened.  With the old members, a group that began on this server alone could, after losing its
- * log, elect this server without the others. */
+/* Updates the account that carries the group's traffic, and the member list that natsd-raft assumes
+ * if it loses the log.  An outdated list is dangerous: if it named only this server, this server
+ * could elect itself without the others. */
 void
 group_reassign(struct group *g, uint32_t traffic_account, const struct peers *peers, bool joined)
 {
@@ -204,8 +205,8 @@ log_share(const struct group *g)
 	return (MAX(all->log_budget / LOG_IDLE_PART / MAX(all->by_id.count, 1), LOG_SHARE_MIN));
 }
 
-/* How long compaction may be put off, in ns.  Large logs get less time, because bursts in many
- * groups would otherwise add up. */
+/* How long the compaction of the group's log may be put off, in ns.  A large log gets less time, so
+ * that bursts of writes in many groups do not fill the space that all logs share. */
 static uint64_t
 longest_age(const struct group *g, uint64_t state_bytes)
 {
@@ -232,9 +233,9 @@ plan_compaction(struct group *g)
 		    g->js->now + (int64_t)threshold(longest_age(g, state), o->raft_compact_age));
 }
 
-/* Writes a slice of the group's snapshot.  The apply timer is woken afterwards only if the snapshot
- * has delayed it: that timer schedules snapshots, so the two would otherwise wake each other
- * forever. */
+/* Writes a slice of the group's snapshot.  Applying entries pauses while a snapshot spans several
+ * turns, and is woken here when such a snapshot ends.  It is not woken otherwise: applying
+ * schedules snapshots, so the two would wake each other forever. */
 static void
 take_snapshot(struct group *g)
 {
@@ -294,8 +295,9 @@ on_compaction(struct timer *t)
 
 	if (g->compaction.index == 0)
 		take_snapshot(g);
-	/* No snapshot was taken.  The next entry would schedule another attempt, but an overfull
-	 * log may get no more entries. */
+	/* No snapshot was taken.  Normally the next applied entry schedules another attempt.  If
+	 * natsd-raft wants a snapshot, its log may be too full for more entries, so retry by
+	 * timer. */
 	if (g->compaction.index == 0) {
 		if ((g->status.state & GROUP_WANTS_SNAPSHOT) && !g->compaction.unfinished)
 			timer_advance(&g->lane->timers, t, g->js->now + RETRY_NS);
@@ -478,7 +480,9 @@ expect_log_from_start(struct group *g)
 	g->applied = (struct log_position){ .index = 0 };
 	g->received = g->item_offset = 0;
 	g->next_is_own = false;
-	g->led_term = 0; /* do not reply a second time for entries that come again */
+	/* The leader of an entry's term replies to the client.  Forget that this server led, so
+	 * that entries that are applied again get no second reply. */
+	g->led_term = 0;
 	if (g->compaction.index != 0)
 		buf_free(&g->compaction.state);
 	g->compaction.index = 0;
@@ -506,8 +510,8 @@ take_status(struct group *g, const struct frame_group *f)
 		expect_log_from_start(g);
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
 		g->ready = st.leader == g->js->groups->self ? st.last : st.commit;
-	/* An incomplete member can get the leader's snapshot without GROUP_CATCHING_UP, and is not
-	 * ready before it has applied it. */
+	/* This member has not caught up before it has applied the log's snapshot.  The test above
+	 * misses a snapshot that the leader sends while GROUP_CATCHING_UP is not set. */
 	g->ready = MAX(g->ready, st.snapshot);
 	keep_peers(g, st.peers);
 	g->status = st;

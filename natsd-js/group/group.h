@@ -83,7 +83,9 @@ struct group_opening {
 
 struct group {
 	struct jetstream *js;
-	struct gate gate; /* lets output pass once all that was proposed before it is applied */
+	/* Holds back an outgoing message until all items that were proposed before it are
+	 * applied. */
+	struct gate gate;
 
 	/* The stream, consumer or cluster that owns the group sets these before group_open. */
 	const struct group_ops *ops;
@@ -119,7 +121,8 @@ struct group {
 	bool was_current;    /* this member was up to date when it lost its last leader */
 	bool leading;
 	bool sending;	  /* proposals are passed on to natsd-raft, not just kept in `pending` */
-	bool next_is_own; /* the first pending item is the one that is being applied */
+	/* The log item being applied is this server's own oldest proposal in `pending`. */
+	bool next_is_own;
 
 	struct fifo committed; /* entries to be applied: index u64, term u64, items str32 */
 	struct buf pieces;     /* the parts received so far of an entry that spans several frames */
@@ -134,8 +137,8 @@ struct group {
 	uint64_t proposed, confirmed;
 	struct fifo pending; /* items that this server has proposed and not yet applied */
 	size_t unsent;	     /* bytes at the end of `pending` not yet sent to natsd-raft */
-	/* Number of unsent items that followers need without delay.  The owner may decrement it
-	 * after proposing an item that is not urgent. */
+	/* Number of proposed items, not yet sent to natsd-raft, that followers need without delay.
+	 * group_propose counts every item; its caller may subtract one that is not urgent. */
 	size_t awaited;
 	/* Bytes already sent of a batch of proposals that spans several frames. */
 	size_t pieces_sent;
@@ -154,11 +157,12 @@ struct group {
 		uint64_t entries, bytes;
 		size_t last_size;
 		bool unfinished; /* ops->snapshot has to be called again */
-		/* A snapshot was taken since the group was last opened.  A restart of natsd-raft
-		 * loses snapshots that it had postponed. */
+		/* A snapshot was taken since the group was last opened.  Reopening clears this,
+		 * because a restarted natsd-raft may have lost that snapshot. */
 		bool taken;
-		/* A snapshot would be too early: natsd-raft ignores one beyond its commit index,
-		 * which is still behind the entries received here. */
+		/* natsd-raft's commit index is below the last entry that natsd-js has received.
+		 * natsd-raft ignores a snapshot beyond its commit index, so one taken now may have
+		 * to be taken again. */
 		bool premature;
 		/* The snapshot at log index `index`.  It is sent once the lane's commit number
 		 * `commit` is durable. */
@@ -186,7 +190,8 @@ void group_prune(struct jetstream *, struct str kept);
 /* groups_are_open - whether the running natsd-raft has been sent GROUP_OPEN for every group. */
 bool groups_are_open(const struct groups *);
 void group_wake(struct group *);
-/* group_resume - schedules applying to continue once the wait that the result names is over. */
+/* group_resume - schedules the applying of committed entries to continue after the given result:
+ * for a WAIT_* result, when that event occurs. */
 void group_resume(struct group *, enum result);
 void group_compact_soon(struct group *);
 
@@ -231,14 +236,14 @@ struct wr group_propose(struct group *, enum group_item_type, size_t bytes);
 void group_propose_bytes(struct group *, enum group_item_type, struct str);
 
 enum admission {
-	/* Work that clients can cause without limit; it may use up the whole allowance of bytes in
-	 * flight. */
+	/* Ordinary proposals, which clients can cause in any number.  They wait once the bytes of
+	 * unapplied proposals reach the normal limit. */
 	ADMIT_BULK,
-	/* Removals, expiry and dead letters, which may exceed the normal limit on proposed bytes in
-	 * flight by a reserve. */
+	/* Proposals for removals, expiry and dead letters.  They may exceed the normal limit on the
+	 * bytes of unapplied proposals by a reserve. */
 	ADMIT_RESERVE,
-	/* A stream message.  It may use the reserve of bytes in flight too, but the Raft logs must
-	 * have space for it. */
+	/* The proposal of a stream message.  It may exceed the normal limit on the bytes of
+	 * unapplied proposals by a reserve, but the Raft logs must have space for it. */
 	ADMIT_MESSAGE,
 };
 
@@ -252,7 +257,8 @@ group_is_drained(const struct group *g)
 	return (g->confirmed == g->proposed);
 }
 
-/* group_confirm_read - later output also waits until a majority has confirmed the leadership. */
+/* group_confirm_read - holds back the replies that are sent through this group from now on, until a
+ * majority has confirmed that this server still leads.  This prevents stale reads. */
 void group_confirm_read(struct group *);
 
 /* Internal: only group.c uses these. */
