@@ -54,8 +54,8 @@ struct str cluster_client(const struct request *);
  * through which handlers reach streams and consumers, is set.  Returns -1 if this server ignores,
  * refuses or postpones the call. */
 int cluster_admit(struct api_call *, enum responder);
-/* cluster_confirm_refusal - holds back the error reply to a modifying request until a majority has
- * confirmed that this server still leads. */
+/* cluster_confirm_refusal - holds back the error reply to a modifying request until a majority of
+ * the responsible Raft group has confirmed that this server is still its leader. */
 void cluster_confirm_refusal(struct api_call *);
 /* cluster_screen_refusal - decides whether this server sends the error of a call that was refused
  * before its handler ran.  Only the server responsible for the call does.  Any other sends nothing
@@ -96,8 +96,8 @@ int api_server_remove(struct api_call *);
 int api_server_evacuate(struct api_call *);
 int api_rescue(struct api_call *);
 int api_orphan_list(struct api_call *);
-/* api_orphan_delete - deletes an unassigned stream.  Only the server named in the request
- * replies. */
+/* api_orphan_delete - deletes a stream that is on a server's disk but has no assignment.  Only the
+ * server named in the request replies. */
 int api_orphan_delete(struct api_call *);
 
 /* ---- shared by the handlers ---- */
@@ -118,8 +118,8 @@ void alternates_write(const struct api_call *);
 bool diagnosis_is_asked(const struct request *);
 bool diagnosis_is_only_member(struct str body);
 
-/* diagnosis_route - if the request asks for a diagnosis and its stream's disk hangs, detaches it
- * from the stream and marks it REQUEST_URGENT, so that it does not wait for that disk. */
+/* diagnosis_route - lets an info request that asks for a diagnosis bypass a hanging disk.  If the
+ * stream's disk hangs, the request is detached from the stream and marked REQUEST_URGENT. */
 void diagnosis_route(struct request *);
 
 /* diagnosis_stand_by - handles an info request that asks for a diagnosis, on a server that is not

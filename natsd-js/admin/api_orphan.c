@@ -55,8 +55,8 @@ write_orphans(struct json_out *j, const struct jetstream *js)
 int
 api_orphan_list(struct api_call *c)
 {
-	/* A server whose meta log has diverged cannot catch up, so it lists by its own
-	 * catalogue. */
+	/* A server whose meta log contradicts the leader's can never catch up.  It skips the check,
+	 * and finds its orphans by the assignments that it has. */
 	if (!(c->js->cluster->meta.status.state & GROUP_DIVERGED) && check_current(c) != 0)
 		return (-1);
 	json_kstr(c->j, "server", js_server_name(c->js));

@@ -72,9 +72,10 @@ cluster_client(const struct request *rq)
 	return (client.kind == JSON_OBJECT ? client.text : rq->msg.tail.client);
 }
 
-/* Whether this server leads the group, or may have won an election that it has not yet read from
- * natsd-raft.  The second case does not count for a request without an arrival time: after waiting,
- * it could no longer be recognised as older than the election. */
+/* Whether this server leads the group, or may have won an election whose result natsd-js has yet to
+ * read from natsd-raft.  The caller then lets the request wait for the result.  A request without
+ * an arrival time must not wait, so an unread result does not count for it: nothing would show
+ * later that the request was sent to the previous leader. */
 static bool
 may_lead(const struct request *rq, const struct group *g)
 {
@@ -242,8 +243,9 @@ as_meta_leader(struct api_call *c, bool placing)
 	return ((c->rq->kind & REQUEST_LISTS) ? meta_await_list(c) : 0);
 }
 
-/* The meta leader replies "not found".  If the creation of the stream or consumer is in flight, the
- * reply is delayed, because a host may already have it and should reply first. */
+/* Handles a call for a stream or consumer without a committed assignment: the meta leader replies
+ * "not found".  If the creation has been proposed, the error is delayed, because a hosting server
+ * may have applied the creation already and its reply should arrive first.  Returns -1. */
 static int
 refuse_missing(struct api_call *c, const struct asset *a)
 {

@@ -33,8 +33,8 @@ figures(struct js_account *a, unsigned tier)
 	return (tier > 1 ? (struct account_figures){ .streams = 0 } : f);
 }
 
-/* Returns the consumer if the call can use it.  Refuses the call and returns NULL if `o` is NULL,
- * or is offline while more than its name is needed. */
+/* Returns the consumer `o` if the call can use it.  Refuses the call and returns NULL if `o` is
+ * NULL, or if `o` is offline and the caller needs more than the consumer's name. */
 static struct js_consumer *
 admit(struct api_call *c, struct js_consumer *o, enum need need)
 {
@@ -194,8 +194,8 @@ check_restored(struct api_call *c, struct stream_config *config)
 	return (api_stream_check(c, config));
 }
 
-/* Checks that the stream's servers support the settings of a restored consumer: they were chosen
- * before the backup's consumers were known. */
+/* Checks that the stream's servers support the settings of a consumer from a backup.  Placement
+ * could not check this: the servers were chosen before the backup was read. */
 static int
 admit_restored(const struct js_account *a, struct str name, const struct consumer_config *config, struct api_failure *why)
 {
