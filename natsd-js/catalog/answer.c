@@ -92,7 +92,8 @@ answers_fail(struct asset *a, const struct api_failure *why, bool leads)
 	json_key(&j, "error");
 	api_failure_write(&j, why);
 	json_object_end(&j);
-	/* Without this flag, nats-server and earlier releases delete the stream. */
+	/* Without "is_update", a meta leader that runs nats-server or an older natsd reacts to this
+	 * error by deleting the stream. */
 	json_kbool_oe(&j, "is_update", stream && (!a->created || a->applied->group.peers.n > 1));
 	if (!node_of(a->cluster, a->cluster->meta.status.leader)->plain)
 		write_refuser(&j, a, leads);

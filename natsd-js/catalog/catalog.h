@@ -67,14 +67,16 @@ struct asset {
 	/* The consumers that API lists show: those with a committed assignment, except direct
 	 * ones. */
 	struct name_list listed;
-	/* Number of this meta leader's last proposal for a consumer of this stream; list requests
-	 * wait for its commit. */
+	/* Serial number of the last Raft proposal that this server, as meta leader, made for a
+	 * consumer of this stream.  Requests to list the consumers wait for its commit. */
 	uint64_t listed_after;
 	uint32_t applied_consumers;
 	/* Number of consumers, without those of mirrors and sources.  assignment_tally.c maintains
 	 * this and the next four members. */
 	uint32_t public_consumers;
-	struct filter_tree filters; /* in a work queue, the filters of the public consumers */
+	/* In a work queue stream: the subject filters of its consumers, except those of mirrors and
+	 * sources. */
+	struct filter_tree filters;
 	struct id_table hosted;	    /* totals of the stream's consumers, by hosting server */
 	/* Number of consumers with a setting that only natsd supports (consumer_natsd_only). */
 	uint32_t extended_consumers;
@@ -109,24 +111,24 @@ struct asset {
 	struct peers refusers;	/* servers that have reported that they cannot host the asset */
 	/* Meta log index of the assignment that the servers in `refusers` could not host. */
 	uint64_t refused_index;
-	/* Creation time of a stream that a server now refuses to host, but has hosted before.  The
-	 * meta leader does not remove that stream because of refusals, since it may hold
-	 * messages. */
+	/* The stream's creation time, set when a server that has hosted the stream before reports
+	 * that it no longer can.  While this matches the assignment, the stream may hold messages,
+	 * so the meta leader does not remove it as a failed creation. */
 	int64_t hosted_creation;
 	/* The subscriber check that an update of a push consumer waits for; may be NULL. */
 	struct inquiry *inquiry;
 
 	bool unsettled; /* queued: the local copy has yet to be matched to the assignment */
-	/* Before this stream is matched to its assignment, all its consumers are to be queued for
-	 * the same. */
+	/* When this stream is next compared with its assignment, its consumers are queued to be
+	 * compared with theirs too. */
 	bool with_consumers;
 	/* Cursor over the stream's consumers while they are queued to be matched to their
 	 * assignments. */
 	struct name_walk *unsettling;
 	/* The asset is new: the entry that created it was committed while this process ran. */
 	bool created;
-	/* This server cannot have been in the asset's Raft group before its start: its meta log was
-	 * intact then, and the asset was created by a later entry. */
+	/* The asset was created by an entry beyond the end that the intact meta log had when this
+	 * process started.  So this server cannot have voted in the asset's Raft group earlier. */
 	bool unseen;
 	/* The asset was moved off this server before the server started, and its assignment still
 	 * excludes this server. */
@@ -160,8 +162,8 @@ struct cluster {
 	bool current, was_current, leading;
 	/* How often this server has changed between being up to date with the meta log and not. */
 	uint64_t currency;
-	/* A follower of a stream that allows direct gets was loaded.  It subscribes to them only
-	 * once it has caught up with its leader. */
+	/* This server has loaded, as a follower, a stream that allows direct gets.  A follower
+	 * subscribes to direct gets only once it has caught up with its leader. */
 	bool loaded_direct_follower;
 	bool removed; /* an operator has removed this server from the meta group */
 	/* This server's meta log contradicts the leader's, so any local copy may belong to a stream
@@ -177,8 +179,9 @@ struct cluster {
 	uint32_t removals;
 	SLIST_HEAD(, catalog) changed_catalogs;
 	struct timer settle_timer;
-	/* In the queue of streams and consumers to be matched to their assignments (`unsettled`),
-	 * the first that was tried and has to wait, as do all behind it; NULL if none waits. */
+	/* The first asset in the `unsettled` queue whose assignment could not be carried out yet;
+	 * NULL if there is none.  Such assets move to the back of the queue, so a pass over the
+	 * queue stops on reaching this one. */
 	struct asset *first_waiting;
 	/* Number of streams and consumers that were tried and must wait to be matched to their
 	 * assignments. */
@@ -250,8 +253,9 @@ void write_asset_names(struct json_out *, const struct asset *);
  * restore has failed.  Returns true after the last attempt. */
 bool asset_abandon_restore(struct asset *);
 
-/* asset_check - after each change: ends natsd-js if the asset or its stream breaks a rule of check.c.  Builds with kill
- * points check more.  asset_require - the same for one cheap rule. */
+/* asset_check - ends natsd-js if the asset or its stream violates an invariant (check.c).  Called
+ * after each change; builds with kill points check more.
+ * asset_require - ends natsd-js if `holds` is false.  `rule` describes the invariant. */
 void asset_check(const struct asset *);
 void asset_require(const struct asset *, bool holds, const char *rule);
 

@@ -17,7 +17,8 @@
 #define DELAY_MAX_NS (3600 * NS_PER_S)
 #define CONTACT_NS (3 * NS_PER_S)
 #define SURVEY_NS  NS_PER_S
-/* Time after a server appears within which natsd-raft reports if it is in another meta group. */
+/* How long a newly seen server may still turn out to belong to a separately founded cluster.
+ * natsd-raft reports such a server within this time. */
 #define INTRODUCTION_NS (1800 * NS_PER_MS)
 #define NODES_MAX  65536u
 
@@ -61,9 +62,9 @@ nodes_mark_foreign(struct cluster *cl, uint64_t id, bool by_leader)
 	if (n == NULL)
 		return;
 	n->foreign = true;
-	/* Another cluster's leader lists a member of our meta group: treat it as theirs for a
-	 * while.  A non-member gets no such period, so that it is served as soon as it joins our
-	 * group. */
+	/* If both our meta group and the other cluster's leader list the server as a member, it
+	 * counts as the other cluster's for CONTACT_NS.  A server outside our group gets no such
+	 * period, so that its clients are served as soon as it joins us. */
 	if (by_leader && (group_peer(&cl->meta, id)->state & PEER_MEMBER))
 		n->claimed_until = cl->js->now + CONTACT_NS;
 }
@@ -110,8 +111,9 @@ sender_of(struct cluster *cl, struct json_value server, struct arena *memory)
 	return (node_get(cl, peer_of_name(name)));
 }
 
-/* Updates a node from its STATSZ event.  A server in lame duck mode still sends these, so `left` is
- * cleared only by a new server id, that is after a restart. */
+/* Updates what is known of a server from its STATSZ event.  A server that has announced lame duck
+ * mode (`left`) keeps sending STATSZ, so that flag is cleared only when a new server id shows a
+ * restart. */
 static void
 describe(struct node *n, struct json_value server, struct json_value js)
 {
@@ -215,9 +217,9 @@ nodes_take_offsets(struct cluster *cl, struct str list)
 	}
 }
 
-/* Converts a reading of that server's clock to our monotonic time.  After a restart of either
- * server the clock offset is wrong by years until natsd-raft measures it again, so an implausibly
- * old result counts as unknown. */
+/* Converts a reading of the clock of server `id` to our monotonic time.  Returns INT64_MAX
+ * (unknown) if the result is implausibly old: after a restart of either server, the offset between
+ * the clocks is wrong until natsd-raft measures it again. */
 int64_t
 node_local_time(const struct cluster *cl, uint64_t id, int64_t reading)
 {
@@ -279,8 +281,9 @@ nodes_are_known(struct cluster *cl)
 		cl->unknown_since = cl->js->now;
 		nodes_survey(cl);
 	}
-	/* Stop waiting for other servers after SURVEY_NS, but not for this one: after natsd-js has
-	 * hung, the front omits JetStream from its STATSZ for a while. */
+	/* After SURVEY_NS, go on without the servers that have sent no STATSZ.  This server's own
+	 * limits and usage are always awaited: after natsd-js has hung, the front omits them from
+	 * STATSZ for a while. */
 	return (node_of(cl, cl->self)->described && cl->js->now - cl->unknown_since > SURVEY_NS);
 }
 
