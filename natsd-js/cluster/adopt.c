@@ -11,9 +11,9 @@
 #include "natsd-js/replica/replica.h"
 
 #define REGISTER_STEPS 100u
-/* How often, once a second, the meta leader is asked to assign a restored consumer without being
- * sent its state; then the whole state is sent.  After a downgrade the leader's natsd-js may ignore
- * the short request although its front announces support. */
+/* Most attempts, one per second, to have the meta leader assign a restored consumer by a request
+ * that omits the consumer's state.  Later requests include the state, because a downgraded leader
+ * may ignore the short form although it announces support. */
 #define OFFERS_MAX 10u
 #define PRUNE_RETRY_NS (60 * NS_PER_S)
 
@@ -36,8 +36,9 @@ begin_restore(struct asset *a, struct js_account *account)
 	return (begun);
 }
 
-/* Receives the stream's backup or, if that fails, asks for the assignment's removal.  Returns
- * WAIT_PEER meanwhile, which keeps the stream queued, so that its new consumers wait for it. */
+/* Starts or watches the transfer of a backup into the stream.  If the transfer fails, asks the meta
+ * leader to remove the stream's assignment.  Returns WAIT_PEER meanwhile, so that the caller tries
+ * again and creates none of the stream's consumers yet. */
 enum result
 host_restore(struct asset *a, struct js_account *account)
 {
@@ -125,7 +126,8 @@ adopt_if_assigned(struct js_stream *s)
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
 	s->js->cluster->control->has_strays = true;
-	/* The stream or one of its consumers may be an orphan. */
+	/* Schedule a check whether the loaded stream or any of its consumers lacks an
+	 * assignment. */
 	orphans_review_in(s->js->cluster, 0);
 	if (a != NULL)
 		refetch_recreate_replica(a);
@@ -229,10 +231,10 @@ keeps_its_state(const struct cluster *cl, const struct js_consumer *c)
 	    c->offers < OFFERS_MAX);
 }
 
-/* Whether the reply to a restore must wait for this consumer to be assigned and replicated.  It
- * waits for one with many pending deliveries and, with interest retention, for the assignment of
- * any: another leader of the stream would remove the messages of a consumer that it does not
- * know. */
+/* Whether the reply to a stream's restore must still wait for this restored consumer.  A consumer
+ * with many pending deliveries must first be assigned and replicated.  With interest retention,
+ * every consumer must first be assigned: otherwise a new leader of the stream would not know the
+ * consumer, and would remove messages that it needs. */
 bool
 host_restore_awaits(const struct js_consumer *c)
 {
@@ -261,8 +263,9 @@ register_if_stray(struct js_consumer *c)
 	c->js->cluster->control->unassigned_await_stream |= js_stream_is_busy(c->stream);
 }
 
-/* Asks the meta leader to assign the local consumers that have no assignment.  A running pass may
- * already have gone past a new consumer, so another pass is scheduled after it. */
+/* Starts a pass over the local consumers that asks the meta leader to assign each one that has no
+ * assignment.  If such a pass is running, it may have missed a new consumer, so another is
+ * scheduled to follow. */
 void
 host_register_strays(struct cluster *cl)
 {
@@ -292,15 +295,17 @@ keep_log_of_replica(struct replica *r)
 		keep_log(r->cluster, r->name);
 }
 
-/* Protects the Raft log of an asset that is assigned here.  If its account is not loaded, all
- * pruning is postponed: the stored copy may still need the log of an earlier assignment. */
+/* Adds the Raft log of an asset that is assigned here to the logs that must not be deleted.  If the
+ * asset's account is not loaded, no log is deleted for now: the copy on disk may still need a log
+ * with another name, from an earlier assignment. */
 static void
 keep_log_of_asset(struct asset *a)
 {
 	const struct js_account *account = asset_account(a);
 	struct replica *r = asset_replica(a);
 
-	/* The replica may have been loaded after the pass over the replicas. */
+	/* The logs of all loaded replicas were listed earlier, but this replica may have been
+	 * loaded since. */
 	if (r != NULL)
 		keep_log_of_replica(r);
 	if (!asset_is_here(a) || r != NULL)
@@ -317,8 +322,9 @@ may_prune(const struct cluster *cl)
 	    TAILQ_EMPTY(&cl->unsettled) && SLIST_EMPTY(&cl->changed_catalogs));
 }
 
-/* Deletes the unused Raft logs, unless prune_at was set again while the names to keep were
- * collected, as a restart of natsd-raft does. */
+/* Has natsd-raft delete the unused Raft logs, except those named in `kept_logs`.  Does not if
+ * another cleanup was scheduled (prune_at) while the names were collected, for example because
+ * natsd-raft restarted. */
 static void
 prune(struct cluster *cl)
 {

@@ -5,7 +5,8 @@
 #include "natsd-js/cluster/awaited.h"
 
 #define DELAY_NS (500 * NS_PER_MS)
-/* Delay of the reply after an election, so that the new leader has subscribed. */
+/* Delay between an election and the reply to the step-down request that caused it.  It gives the
+ * new leader time to subscribe before the client's next request. */
 #define TAKE_OVER_NS (50 * NS_PER_MS)
 #define REMOVAL_NS (10 * NS_PER_S)
 /* Delay of the reply after a server's removal, so that its streams are usually reassigned by

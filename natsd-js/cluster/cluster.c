@@ -14,8 +14,8 @@
 
 #define META_ELECTION_NS (4 * NS_PER_S)
 
-/* Gives up the meta leadership if the file store hangs, or has failed and is full.  natsd-raft may
- * be unaffected, and would keep leading. */
+/* Gives up the meta leadership if the file store hangs, or has failed and is full.  No election
+ * would happen otherwise, since natsd-raft is another process and may still work. */
 static void
 resign_if_stuck(struct cluster *cl)
 {
@@ -26,8 +26,9 @@ resign_if_stuck(struct cluster *cl)
 		group_command(&cl->meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
-/* Whether no meta leader has been known for a while although a majority is reachable.  That
- * majority must have elected one by now, so the route to it is missing. */
+/* Whether this server seems to have no route to the meta leader: it has known none for
+ * META_ELECTION_NS, although it reaches a majority of the servers, which must have elected one by
+ * now. */
 static bool
 misses_meta_leader(const struct cluster *cl)
 {

@@ -68,8 +68,8 @@ struct foreign {
 struct control {
 	struct cluster *cluster;
 	uint64_t replay_end; /* the meta log's commit index at the start; UINT64_MAX: not known yet */
-	/* The meta log's last index at the start; UINT64_MAX if entries or votes may have been
-	 * lost. */
+	/* The meta log's last index when this process started.  UINT64_MAX if that is not known
+	 * yet, or if natsd-raft may have lost entries or votes. */
 	uint64_t intact_end;
 	/* An earlier run of the server may have applied the meta log up to this index.  UINT64_MAX
 	 * if a lost log is being fetched again. */
@@ -87,8 +87,9 @@ struct control {
 	struct foreign foreign;
 	/* When to look next for local copies that have no assignment (orphans_review). */
 	int64_t orphans_at;
-	/* A stream still excludes this server because of an evacuation before its restart, so the
-	 * meta leader is to be told that it is back (repair_offer_return). */
+	/* An operator moved a stream off this server before the server restarted, and the
+	 * assignment still bars it.  The meta leader has to be told that the server is available
+	 * again (repair_offer_return). */
 	bool back_from_evacuation;
 	/* During a shutdown, the deadline for requests that are still on their way; otherwise 0. */
 	int64_t shutdown_deadline;
@@ -109,8 +110,8 @@ struct control {
 	struct buf kept_logs; /* names of the Raft logs that host_prune_groups must not delete */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
-	/* Limits the bytes per second of diagnosis requests that a non-leader keeps, to answer them
-	 * if there is no leader. */
+	/* Rate limit, in bytes per second, on the info requests with a diagnosis that this server
+	 * keeps as a non-leader.  It keeps them to reply if there turns out to be no leader. */
 	struct {
 		int64_t until;
 		size_t bytes;
@@ -121,7 +122,8 @@ struct control {
 		struct buf reply;
 		struct timer timer;
 	} denial;
-	/* The check that the streams of a replaced nats-server have been fetched (switched.c). */
+	/* After this server has replaced a nats-server: progress of the check that it has fetched
+	 * all its streams from the other members (switched.c). */
 	struct {
 		struct name_walk walk;
 		bool is_recorded;
@@ -172,8 +174,9 @@ void cluster_take_frame(struct cluster *, const struct frame_group *);
 /* ---- meta.c ---- */
 
 void meta_open(struct cluster *);
-/* meta_handle_name_check - handles natsd-raft's finding on whether the stored meta log was written under
- * another server name (IDENTITY_UNPROVEN).  If it was, this server does not join the cluster. */
+/* meta_handle_name_check - takes natsd-raft's answer to whether the stored meta log was written
+ * under another server name (`is_foreign`).  If so, this server does not join the cluster.  Needed
+ * only if the store itself does not prove the name (IDENTITY_UNPROVEN). */
 void meta_handle_name_check(struct cluster *, bool is_foreign);
 void meta_free(struct cluster *);
 void meta_configure(struct cluster *);
@@ -242,8 +245,9 @@ void denials_forward(struct cluster *, struct js_account *, struct str reply);
 
 /* ---- foreign.c ---- */
 
-/* foreign_report_no_streams - tells natsd-raft if the cluster has no streams.  Called after the meta
- * log was applied. */
+/* foreign_report_no_streams - tells natsd-raft if this cluster has no streams, which allows it to
+ * discard the meta log and join a separately founded cluster.  Called after meta log entries were
+ * applied. */
 void foreign_report_no_streams(struct cluster *);
 void foreign_cluster_detected(struct cluster *, const struct frame_group *);
 /* foreign_forget - forgets any separately founded cluster.  Called when the meta log is lost. */

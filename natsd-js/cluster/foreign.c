@@ -1,15 +1,18 @@
 /*
- * Handles a connected cluster that was founded separately from this one.  natsd-raft does not merge
- * the two meta groups while both have streams, so it has to be told when this one has none.
+ * Handles a connected cluster that was founded separately from this one.  natsd-raft merges the two
+ * meta groups only if one has no streams.  It cannot interpret the meta log, so natsd-js tells it
+ * when this cluster has none.
  */
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
 
-/* How long a conflict with another cluster must last before it is logged.  A leader that has just
- * started does not know yet that it has no streams. */
+/* Two separately founded clusters cannot merge if both have streams.  That error is logged only
+ * after it has lasted this long, because a meta leader that has just started counts as having
+ * streams until it has applied its log. */
 #define LASTING_NS (2 * NS_PER_S)
-/* The other cluster counts as gone after this silence, which outlasts an election there. */
+/* A separately founded cluster counts as disconnected when natsd-raft has not reported it for this
+ * long.  The time is longer than an election in that cluster takes. */
 #define SILENCE_NS (10 * NS_PER_S)
 
 static bool
@@ -37,8 +40,9 @@ foreign_report_no_streams(struct cluster *cl)
 	group_command(g, GROUP_VACANT, g->applied.index, STR_NONE);
 }
 
-/* A leaf node that extends another cluster's meta group normally only observes.  If it has streams
- * from a separately founded group it cannot merge, and must elect a leader of its own. */
+/* Lets a leaf node with streams campaign in its own meta group.  Normally a leaf node only follows
+ * the meta leader of the cluster that it extends.  But streams from a separately founded meta group
+ * keep it from joining that cluster, so it needs its own leader. */
 static void
 stand_for_election(struct cluster *cl)
 {
@@ -65,9 +69,9 @@ track_conflict(struct cluster *cl, uint64_t server)
 	    "Each serves its own clients. To join them, see docs/recovery.md, Make two clusters one", node_of(cl, server)->name.p);
 }
 
-/* Handles natsd-raft's report of a separately founded cluster.  That cluster may serve streams
- * without a meta leader; the conflict is then recorded under one of its servers that is not in our
- * group. */
+/* Handles natsd-raft's report of a separately founded cluster.  If that cluster has streams, marks
+ * its servers as foreign and tracks the conflict for the log.  The log names the other meta leader
+ * or, if there is none, a server that is only in the other cluster. */
 void
 foreign_cluster_detected(struct cluster *cl, const struct frame_group *f)
 {

@@ -1,6 +1,7 @@
 /*
- * Makes this server's streams and consumers match their assignments.  Only the difference counts, so a
- * replayed log, a snapshot and a single entry are all followed in the same way.
+ * Makes this server's streams and consumers match their assignments.  The code compares each local
+ * copy with its latest assignment, so it does not matter whether the assignment came from a new
+ * entry, a replay or a snapshot of the meta log.
  */
 #include "config.h"
 
@@ -20,8 +21,9 @@
 /* Delay before streams and consumers that could not be matched to their assignments are tried
  * again; it is multiplied by their number. */
 #define ASSET_PAUSE_NS INT64_C(8000)
-/* Delay before hosting is tried again after a failure.  By then the meta leader no longer deletes
- * the new stream because of this server's refusal. */
+/* Delay before this server tries again to host an asset after a failure.  Reporting the failure can
+ * make the meta leader delete a stream younger than NEW_ASSET_NS, so the delay is longer than
+ * that. */
 #define RETRY_NS (2 * NEW_ASSET_NS)
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
@@ -124,7 +126,8 @@ may_change(struct js_stream *s, const struct assignment *as)
 	return (!tasks_admit_removal(s) ? WAIT_STREAM : lane_room(s->lane, 0));
 }
 
-/* Whether the stored replica reflects meta log entries that the replay has not reached yet. */
+/* Whether the replica was stored under a newer assignment than this process has read from the meta
+ * log so far, as happens while that log is replayed after a start. */
 static bool
 is_ahead(const struct replica *r, const struct asset *a)
 {
@@ -136,9 +139,9 @@ is_ahead(const struct replica *r, const struct asset *a)
 	    (a->applied == NULL || a->applied->created <= r->created));
 }
 
-/* Whether the asset's assignment refers to this replica.  If the Raft group has a new name, that
- * holds only on the server named as its first leader: the new group starts from that server's copy,
- * from which the others may differ. */
+/* Whether the asset's assignment refers to this replica.  If the assignment has a new Raft group
+ * name, only the copy on the group's preferred leader qualifies: the new group starts from that
+ * copy, and the old copies on other servers may differ from it. */
 static bool
 is_assigned(const struct replica *r, const struct asset *a)
 {
@@ -233,9 +236,9 @@ host_delete_orphan(struct js_stream *s, struct api_failure *why)
 	return (delete_copy(s, "it is an orphan, and an operator has asked for that", why));
 }
 
-/* Checks the stream's reservation against this server's limits.  If the loaded streams leave no
- * room, their assignments count instead: a lowered limit or a removal may not have been carried out
- * here yet. */
+/* Returns 0 if the storage that the stream reserves fits this server's limits.  If it does not fit
+ * beside the loaded streams, the check is repeated with what the assignments reserve, since another
+ * stream may have been shrunk or deleted in the meta log but not yet here. */
 static int
 may_reserve(const struct asset *a, const struct stream_config *config, const struct js_stream *old,
     struct api_failure *why)
@@ -279,8 +282,10 @@ is_receiver(const struct asset *a)
 	return (a->applied->state.n > 0 && membership_preferred(&a->applied->group) == a->cluster->self);
 }
 
-/* Whether a missing stream is explained by a restore that never finished, rather than by lost
- * storage: this server seems to have kept its storage since the assignment. */
+/* Whether a stream that was to be restored here, and is missing, may never have been restored
+ * completely.  The other explanation is lost storage.  That is ruled out if the stream was assigned
+ * after the server started, or is a file stream whose assignment has survived in the meta log on
+ * disk. */
 static bool
 may_be_unrestored(const struct asset *a)
 {
@@ -300,8 +305,9 @@ create_stream(struct asset *a, struct js_account *account)
 
 	if (as->unsupported != NULL)
 		return (RESULT_OK);
-	/* This server has recently reported that it cannot host the stream, which may still make
-	 * the meta leader delete it.  Until then it must not help to elect a leader. */
+	/* This server has recently reported that it cannot host the stream, so the meta leader may
+	 * still delete the stream.  Create no copy before `retry_at`: its vote could elect a
+	 * leader, which would accept messages that are then deleted. */
 	if (account->js->now < a->retry_at)
 		return (STAILQ_EMPTY(&a->answers) ? RESULT_OK : await_peer_until(a->cluster, a->retry_at));
 	/* While the meta log catches up, the assignment may be obsolete, and a stream created from
@@ -323,8 +329,8 @@ create_stream(struct asset *a, struct js_account *account)
 	return (follow(s->replica, a));
 }
 
-/* Whether the stream was stored without its replica record, as happens if the journal fails in the
- * turn that creates them. */
+/* Whether the stream was stored without the record of its cluster state (struct replica).  That
+ * happens if writing the journal fails in the turn that creates both. */
 static bool
 is_half_created(const struct js_stream *s, const struct assignment *as)
 {
@@ -368,8 +374,9 @@ await_account(struct asset *a)
 	return (fail(a, &why));
 }
 
-/* Whether a stream whose repair keeps failing has lost its assignment.  Its removal must not wait:
- * the stream is busy until its files can be read again, which may be never. */
+/* Whether the local copy has lost its assignment while its truncation for a repair keeps failing.
+ * Such a copy counts as busy until its files can be read again, which may be never, so it is
+ * removed without waiting. */
 static bool
 ends_failed_repair(struct js_stream *s, const struct asset *a)
 {
@@ -391,7 +398,7 @@ discard_offline(struct asset *a, struct js_stream *s)
 }
 
 static enum result
-bury(struct asset *a, struct js_stream *s, const char *verdict)
+delete_obsolete_copy(struct asset *a, struct js_stream *s, const char *verdict)
 {
 	struct js_account *account = s->account;
 	struct api_failure why;
@@ -407,8 +414,9 @@ bury(struct asset *a, struct js_stream *s, const char *verdict)
 	return (asset_is_here(a) ? create_stream(a, account) : RESULT_OK);
 }
 
-/* Handles a local copy that the asset's assignment does not refer to: deletes it, adopts it or
- * keeps it as an orphan. */
+/* Handles a local stream that has the asset's name, but is not the copy that the assignment means.
+ * The stream is deleted, taken over by the new assignment, or kept on disk out of service (an
+ * orphan). */
 static enum result
 settle_unassigned(struct asset *a, struct js_stream *s)
 {
@@ -419,7 +427,7 @@ settle_unassigned(struct asset *a, struct js_stream *s)
 	if (r->log.tenure == TENURE_ENDING)
 		return ((result = orphans_release(s)) == RESULT_OK ? RESULT_AGAIN : result);
 	if ((verdict = tombstones_deletion_reason(r)) != NULL)
-		return (bury(a, s, verdict));
+		return (delete_obsolete_copy(a, s, verdict));
 	orphans_suspect(r);
 	if (!asset_is_here(a))
 		return (RESULT_OK);
@@ -430,8 +438,9 @@ settle_unassigned(struct asset *a, struct js_stream *s)
 	return (r->log.tenure == TENURE_UNCLEAR ? WAIT_PEER : update_stream(a, s));
 }
 
-/* Whether the copy has to wait for the meta log to reach its last assignment.  It does not if the
- * log is up to date and lacks the stream: then a different log created the copy. */
+/* Whether the local copy must be left alone until the meta log is replayed up to the assignment
+ * under which the copy was stored.  False if the meta log is up to date and lacks the stream: the
+ * copy then comes from another meta log, and waiting would not help. */
 static bool
 awaits_replay(const struct replica *r, const struct asset *a)
 {
@@ -523,8 +532,8 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 		replica_new(s, c)->unannounced = a->created;
 		replica_lead_from(c->replica, s->js->now);
 		c->replica->start = is_new && a->applied->state.n == 0 ? START_OPEN : START_CHOSEN;
-		/* The consumer is not new to the cluster, so it may have had a state that is now
-		 * lost. */
+		/* The consumer existed in the cluster before, but this server has no state for it.
+		 * Record that it starts over, since earlier progress may be lost. */
 		if (replica_lacks_start(c->replica) && !a->created) {
 			c->begins_anew = true;
 			consumer_changed(c, 0);
@@ -534,8 +543,9 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 	return (follow(c->replica, a));
 }
 
-/* Whether the local consumer is to be deleted.  The catalogue is evidence enough: the stream
- * matches its assignment, so this meta log is the one that created its consumers. */
+/* Whether the local consumer is to be deleted because its assignment is gone or no longer refers to
+ * it.  Unlike for a stream, no record of the deletion is needed: the consumer's stream matches its
+ * assignment, so the present meta log also created the consumer. */
 static bool
 is_obsolete(const struct js_consumer *c, const struct asset *a)
 {
@@ -622,10 +632,10 @@ requeue(struct cluster *cl, struct asset *a, enum result settled)
 	cl->settle_events |= settled;
 }
 
-/* Schedules the next attempt to match the waiting assets to their assignments.  Normally that waits
- * for the events that they need.  A timer is used instead if this attempt took several turns and
- * may have missed an event, or if many assets wait for the frequent events WAIT_ROOM or
- * WAIT_PEER. */
+/* Schedules the next attempt to carry out the assignments that have to wait.  Normally the attempt
+ * runs when an awaited event occurs.  It runs after a delay instead if the last attempt took
+ * several turns (`took_turns`) and so may have missed the event, or if many assets wait for
+ * WAIT_ROOM or WAIT_PEER, which occur too often to retry them all each time. */
 static void
 await_next_round(struct cluster *cl, bool took_turns)
 {

@@ -28,8 +28,9 @@ void host_prune_groups(struct cluster *);
 void host_retry(struct cluster *);
 void host_register_strays(struct cluster *);
 
-/* switched_check_streams_fetched - checks in each tick whether the streams of a replaced nats-server have all been
- * fetched. */
+/* switched_check_streams_fetched - if this server has replaced a nats-server, checks whether it has
+ * fetched all its streams from the other members, and records that on disk.  Called
+ * periodically. */
 void switched_check_streams_fetched(struct cluster *);
 
 /* host_delete_orphan - deletes a local stream that has no assignment.  Returns 0, or -1 with the
@@ -61,8 +62,9 @@ void orphans_mark_unloaded(struct cluster *);
  * replica_lost_meta_log. */
 void orphans_mark_meta_loss(struct cluster *);
 
-/* orphans_review - confirms each replica that has an assignment, and takes the others out of
- * service.  The meta log must have caught up once.
+/* orphans_review - checks all local replicas against the assignments: those with one may serve, and
+ * the others are taken out of service.  Call it only after this server has caught up with the meta
+ * log once.
  * orphans_review_in - schedules orphans_review within `ns`. */
 void orphans_review(struct cluster *);
 void orphans_review_in(struct cluster *, int64_t ns);

@@ -55,8 +55,9 @@ take_report(struct request *rq, void *cluster)
 		desired_take_report(a, body);
 }
 
-/* Guesses which server has reported that it cannot host an asset, since a nats-server does not name
- * itself: the first such host that has not refused yet.  Returns 0 if there is none. */
+/* Guesses which server has reported that it cannot host an asset, since a nats-server's report does
+ * not name the sender.  Returns the first of `hosts` that lacks natsd's extensions and has not
+ * refused yet, or 0. */
 static uint64_t
 unnamed_refuser(const struct asset *a, const struct peers *hosts)
 {
@@ -89,8 +90,8 @@ count_refusal(struct asset *a, struct json_value refuser)
 }
 
 /* Handles a server's report that it cannot host an asset.  A new stream is removed only if too few
- * hosts remain to elect a leader: otherwise they may already have confirmed it and accepted
- * messages. */
+ * of its servers remain to elect a leader.  If enough remain, their leader may already have
+ * confirmed the creation to the client and accepted messages. */
 static void
 take_failure(struct request *rq, void *cluster)
 {
@@ -149,10 +150,11 @@ take_return(struct request *rq, void *cluster)
 		repair_readmit(a, pick_peer(body, "peer"));
 }
 
-/* Assigns the consumer to `host`, which has its state, with a scale-up to its full placement.
- * Returns false if `host` does not have the stream. */
+/* Assigns a restored consumer to `host` alone, the only server with its state, and records that it
+ * is then to be scaled up to its full replica count.  Returns false if `host` does not have the
+ * stream. */
 static bool
-begin_on(struct cluster *cl, const struct assignment *stream, struct assignment *as, uint64_t host)
+assign_to_host(struct cluster *cl, const struct assignment *stream, struct assignment *as, uint64_t host)
 {
 	struct peers alone = { 1, { host } }, target = alone;
 
@@ -200,7 +202,7 @@ take_consumer(struct request *rq, void *cluster)
 	as.consumer = pick_str(body, "consumer", &as.memory);
 	if (as.config.n > 0 && (as.consumer_config = assignment_consumer_config(&as, &why)) != NULL &&
 	    js_name_valid(as.consumer) && place_restored(cluster, stream, &as) &&
-	    (host == 0 || begin_on(cluster, stream, &as, host)))
+	    (host == 0 || assign_to_host(cluster, stream, &as, host)))
 		meta_propose(cluster, OP_ASSIGN_CONSUMER, &as);
 	consumer_config_free(as.consumer_config);
 	arena_free(&as.memory);
@@ -254,7 +256,7 @@ forget_proposal(struct asset *a)
 }
 
 static void
-resume_office(struct cluster *cl)
+wake_meta_group(struct cluster *cl)
 {
 	group_wake(&cl->meta);
 }
@@ -263,5 +265,5 @@ void
 leader_end(struct cluster *cl)
 {
 	endpoints_close(&cl->control->leader_endpoints);
-	pass_begin(cl, PASS_PROPOSALS, (struct pass_ops){ .asset = forget_proposal, .end = resume_office });
+	pass_begin(cl, PASS_PROPOSALS, (struct pass_ops){ .asset = forget_proposal, .end = wake_meta_group });
 }

@@ -91,11 +91,12 @@ enum leaving {
 
 /* The risk of removing one server from a stream without first copying its data. */
 enum peer_removal {
-	/* Removal loses nothing: the copy is incomplete or its server is down; or no migration runs
-	 * and a majority of the servers have copies at least as complete. */
+	/* Removing the server loses no data.  Either its copy is incomplete or unreachable anyway,
+	 * or the stream is not migrating and other servers that form a majority have copies at
+	 * least as complete. */
 	REMOVAL_SAFE,
-	/* The other members may need this copy for their quorum, its last entries or its
-	 * consumers. */
+	/* The stream may still need the server that is to be removed: for a quorum, for the newest
+	 * log entries, or for consumers. */
 	REMOVAL_PREMATURE,
 	REMOVAL_OF_LAST,   /* no other running server has a copy as complete as this one */
 	REMOVAL_AS_RESCUE, /* no running server has a complete copy */

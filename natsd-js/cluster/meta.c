@@ -82,9 +82,10 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 
 /* ---- applying ---- */
 
-/* Deletes a Raft log that `next` makes obsolete and that has no replica to delete it, as when its
- * account has lost JetStream.  Logs that became obsolete before the start are left to
- * host_prune_groups. */
+/* Deletes the asset's Raft log if the new assignment `next` no longer needs it here.  Normally the
+ * replica does that; this covers an asset with no loaded replica, as when its account has JetStream
+ * disabled.  Does nothing while the meta log is replayed at the start, after which
+ * host_prune_groups deletes unused logs. */
 static void
 drop_unused_log(const struct asset *a, const struct assignment *next)
 {
@@ -94,8 +95,9 @@ drop_unused_log(const struct asset *a, const struct assignment *next)
 		group_delete(a->cluster->js, str_of(a->applied->group.name));
 }
 
-/* Notes whether the assignment excludes this server because of an evacuation before its restart.
- * Entries that are applied before the meta log first catches up count as older than the restart. */
+/* Notes whether the assignment `next` bars this server because an operator moved the stream off it
+ * before the server restarted.  The meta leader is then asked to lift the bar.  Entries applied
+ * before the meta log first catches up count as older than the restart. */
 static void
 track_evacuation(struct asset *a, const struct assignment *next)
 {
@@ -197,9 +199,10 @@ apply_removal(struct asset *a, struct assignment *as)
 	assignment_free(as);
 }
 
-/* Carries over the group's founder, the server whose copy the others are filled from.  Meta leaders
- * omit it in an update, although it may still be the only member with messages.  It is forgotten
- * when a migration ends, which shows that the group has had a working leader. */
+/* Copies the Raft group's founder from the previous membership into `m`.  The founder is the server
+ * from whose copy the other members are filled.  A stream update omits it, although it may still be
+ * the only member with messages.  It is not copied when a migration ends, since the group has then
+ * had a working leader. */
 static void
 keep_founder(struct membership *m, const struct membership *before)
 {
@@ -210,9 +213,9 @@ keep_founder(struct membership *m, const struct membership *before)
 	m->preferred = before->preferred;
 }
 
-/* Installs a committed assignment.  `live` means that the entry is not a replay, so its client is
- * owed a reply.  That holds only for a new reply subject, since each step of a migration repeats
- * the subject of the original request. */
+/* Installs a committed assignment.  If the entry is not a replay (`live`), also queues the reply to
+ * the client that requested it.  No reply is queued if the previous assignment had the same reply
+ * subject, because every step of a migration repeats the original request. */
 static void
 apply_assignment(struct asset *a, struct assignment *as, bool live)
 {
@@ -231,7 +234,8 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 	} else if (a->parent == NULL) {
 		keep_founder(&as->group, &a->applied->group);
 	} else if (!asset_is_here(a)) {
-		a->created = false; /* the consumer has begun on other servers */
+		/* The consumer was on other servers first, so it is not new when it moves here. */
+		a->created = false;
 	}
 	replace(a, as);
 	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))
@@ -270,8 +274,8 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		assignment_free(as); /* the same item is applied again in a later turn */
 		return (0);
 	}
-	/* Record the request as served so that it does not run twice.  The meta leader does so too,
-	 * since the reply comes from a host of the asset. */
+	/* Remember the client's request as served, so that it is not run again if it arrives here
+	 * later.  The meta leader needs this too, because the asset's leader sends the reply. */
 	repeats_record_served(cl->js, as->requester.subject, as->requester.reply);
 	if (!is_removal(op) && continues_stream(a, as))
 		tombstones_record_change(a, as);
@@ -295,9 +299,9 @@ reset_snapshot(struct cluster *cl, uint64_t index)
 	cl->control->applying.index = index;
 }
 
-/* Begins to remove an asset that the snapshot lacks or replaces; a stream is queued before its
- * consumers.  If the snapshot is proven to continue this server's log, the stream must have been
- * deleted, and that is recorded. */
+/* Begins to remove an asset that the meta snapshot lacks, or replaces by `successor`.  A missing
+ * stream is recorded as deleted only if the snapshot is proven to continue this server's log; a
+ * snapshot from another history may never have had the stream. */
 static void
 begin_ending(struct asset *a, struct assignment *successor)
 {
@@ -537,8 +541,8 @@ write_asset(struct cluster *cl, const struct asset *a)
 		json_object_end(j);
 		return;
 	}
-	/* Keep the mark of an unfinished restore.  Without it, this server would serve an empty
-	 * stream after a crash. */
+	/* Record in the snapshot that the stream is still being restored from a backup.  Otherwise,
+	 * after a crash, this server would create it empty and serve it. */
 	if (a->unsettled && a->applied->state.n > 0) {
 		json_key(j, "restore_state");
 		json_raw(j, a->applied->state);
@@ -565,8 +569,9 @@ write_assets(struct cluster *cl)
 	return (RESULT_OK);
 }
 
-/* Writes the catalogue as a compressed snapshot, in slices.  None is taken while a removal is
- * pending here, so that its entry stays in the log until it has been carried out. */
+/* Writes all assignments as a compressed snapshot, in slices.  Returns RESULT_NONE while this
+ * server has yet to carry out the removal of a stream or consumer, because a snapshot would drop
+ * the log entry that orders the removal. */
 static enum result
 snapshot(struct group *g, struct buf *out)
 {

@@ -81,9 +81,10 @@ review_unassigned(struct replica *r)
 	orphans_review_in(r->cluster, r->log.tenure == TENURE_UNCLEAR ? INQUIRY_NS : ORPHAN_NS);
 }
 
-/* Queues the deletion of a consumer that the catalogue lacks, if its stream matches its assignment.
- * This meta log then created the consumer, so a compacted entry must have removed it.  Returns
- * false without that evidence. */
+/* Queues the deletion of a local consumer that has no assignment.  That is safe only if the present
+ * meta log created the consumer, for then the log must also have removed it.  So returns false,
+ * doing nothing, unless the consumer's stream matches its assignment and the log has reached the
+ * consumer's last assignment. */
 static bool
 remove_consumer(const struct replica *r)
 {
@@ -138,7 +139,7 @@ review(struct replica *r)
 }
 
 static bool
-untie(void *cluster, struct stream *stored)
+mark_if_unloaded(void *cluster, struct stream *stored)
 {
 	struct cluster *cl = cluster;
 
@@ -154,7 +155,7 @@ orphans_mark_unloaded(struct cluster *cl)
 
 	cl->control->has_unmarked_streams = false;
 	LANE_FOREACH(l, cl->js->lanes[STORAGE_FILE])
-		STEPS_UNIT(stream_each(l->store, untie, cl));
+		STEPS_UNIT(stream_each(l->store, mark_if_unloaded, cl));
 }
 
 /* Records in each stored stream that the meta log was lost, because the next start will find a log
@@ -173,7 +174,7 @@ orphans_review(struct cluster *cl)
 	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = cl->removed ? replica_retire : review });
 }
 
-/* ---- turning an orphan into a stream without a replica ---- */
+/* ---- detaching an unassigned stream from the cluster, keeping its data ---- */
 
 /* Called before the cluster deletes a stream.  If the local copy is an orphan (kept on disk, but
  * out of service), detaches it from the cluster so that it survives.  An operator has to delete the
@@ -199,9 +200,9 @@ orphans_may_adopt(const struct asset *a, const struct js_stream *s)
 	    host_may_adopt(a, s));
 }
 
-/* Removes the Raft logs and replica records of an unassigned stream, and keeps its data.  Its
- * consumers come first: any whose record is left when the stream gets a new assignment would count
- * as deleted. */
+/* Removes the Raft logs and the stored cluster state of an unassigned stream and its consumers, and
+ * keeps their data.  The consumers go first: if the stream were assigned anew while a consumer
+ * still had cluster state, that consumer would be deleted for lack of an assignment. */
 enum result
 orphans_release(struct js_stream *s)
 {

@@ -1,6 +1,7 @@
 /*
- * A member that has replaced a nats-server records once that it has fetched its streams.  Until
- * then, natsd-store does not remove that server's files, which may be the only copy.
+ * When natsd replaces a nats-server in a cluster, it fetches its streams from the other members.
+ * This file writes a marker file once all have arrived.  Without the marker, the natsd-store tool
+ * does not remove the nats-server's files, which may be the only copy.
  */
 #include "config.h"
 
@@ -19,7 +20,9 @@ is_fetched(const struct asset *a)
 	return (report_asset_fault(a) == NULL);
 }
 
-/* Checks the next slice of assets.  Returns true once all have been found to be fetched. */
+/* Continues `walk` over the streams and consumers, checking that this server has a healthy copy of
+ * each one assigned to it.  Returns true when the walk ends.  Returns false if the turn's slice is
+ * used up, or if a copy is not ready, which restarts the walk. */
 static bool
 all_are_fetched(struct cluster *cl, struct name_walk *walk)
 {

@@ -37,8 +37,8 @@ deletion_of(struct str account, struct str stream, int64_t created)
 	return (hash_of(stream, hash_of(account, (uint64_t)created)));
 }
 
-/* The tombstone of a deleted stream by its group's name, the only form that natsd up to 1.1.0
- * knows. */
+/* Returns the hash that records a stream's deletion by the name of its Raft group.  natsd up to
+ * 1.1.0 knows only this form of the record. */
 static uint64_t
 end_of_group(const char *group, int64_t created)
 {
@@ -66,8 +66,9 @@ holds(const struct cluster *cl, uint64_t tombstone)
 	    store_has_tombstone(store_of(cl), tombstone));
 }
 
-/* Adds a tombstone.  It becomes durable only with the store's checkpoint `cut`, so the meta log is
- * not compacted before that checkpoint. */
+/* Adds a tombstone, the hash that records a stream's deletion or its move off a server.  The store
+ * makes it durable only at a checkpoint, whose number is kept in `cut`.  Until then the meta log is
+ * not compacted, so that a replay after a crash adds the tombstone again. */
 static void
 record(struct cluster *cl, uint64_t tombstone)
 {
@@ -99,9 +100,9 @@ withdraw(struct cluster *cl, uint64_t tombstone)
 
 /* ---- committed entries ---- */
 
-/* Records that the stream is deleted, identifying it by its creation time.  That of the local copy
- * is recorded too, because an update by an older nats-server can change the time in the
- * assignment. */
+/* Records that the stream is deleted, identifying it by its creation time.  A further record uses
+ * the creation time of the local copy, which can differ: an update by an older nats-server can
+ * change the time in the assignment. */
 void
 tombstones_record_deletion(const struct asset *stream)
 {
@@ -115,9 +116,10 @@ tombstones_record_deletion(const struct asset *stream)
 }
 
 /*
- * Whether the servers that stay have all that the group has committed.  A migration drops a server
- * only when that holds.  An operator may force any out; then enough complete copies must stay,
- * since each commit is only on a majority of them.
+ * Whether the servers that stay in a stream's group after a change of members hold every committed
+ * message.  A normal migration guarantees this before it drops a server.  If an operator has forced
+ * servers out, at least as many complete copies must stay as were forced out, since a committed
+ * message may be on only a majority.
  */
 static bool
 keeps_all_commits(const struct membership *before, const struct membership *after)
@@ -131,10 +133,10 @@ keeps_all_commits(const struct membership *before, const struct membership *afte
 	    complete->n - leaving.n >= after->desired.removed.n);
 }
 
-/* Records for each server that `next` drops that it has left the stream, which allows it to delete
- * its copy.  If the remaining servers may lack committed messages, instead erases those records for
- * all servers that an operator has forced out: only the last of several removals shows that their
- * copies are needed. */
+/* Records, for each server that the new assignment `next` drops, that it has left the stream and
+ * may delete its copy.  If the remaining servers may lack committed messages, the dropped copies
+ * are still needed.  Then nothing is recorded, and the records of servers that an operator forced
+ * out earlier are erased too. */
 void
 tombstones_record_change(const struct asset *stream, const struct assignment *next)
 {

@@ -23,7 +23,9 @@ struct tombstones {
 	 * It holds more than the store does, but is lost when this process ends. */
 	struct id_table recent;
 	struct fifo order; /* the tombstones of `recent` as u64, oldest first */
-	uint64_t cut; /* the store's checkpoint that makes the last change of tombstones durable */
+	/* Number of the store checkpoint after which all records of deleted and moved streams are
+	 * durable. */
+	uint64_t cut;
 	struct call question;
 };
 
