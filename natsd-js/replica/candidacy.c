@@ -8,17 +8,20 @@
 #define WATCH STANCE_OBSERVER
 
 /* How a replica takes part in elections, by its own health (rows) and that of the others (columns).
- * LEAD: it campaigns and serves.  YIELD: it serves only until another takes over.  RELAY: it
- * campaigns only to pass its log on.  WATCH: it does neither.
+ * LEAD: it campaigns and serves.  YIELD: it serves only until another takes over.
+ * RELAY: it campaigns only to pass its log on.  WATCH: it neither campaigns nor serves.
+ *
  * A faulty copy campaigns when there is no leader, since a better copy may be unable to win: its
- * log is shorter, or its natsd-js is down.  A copy that lacks message ids and removals
- * (unreconciled) does not relay to another such copy, as that election would only restart their
- * wait for a better leader. */
+ * log is shorter, or its natsd-js is down.
+ *
+ * An unreconciled copy has fetched messages, but has yet to learn the leader's deduplication ids
+ * and which messages are deleted.  It may serve only after some time without a leader.  So it does
+ * not relay to another such copy: the election would restart that time for both. */
 /* clang-format off */
 static const enum stance stances[CLAIMS][CONTESTS] = {
-	/* Columns: no healthier copy; a healthier copy; then three for a group without a leader, in
-	 * which the best other candidate is complete, lacks message ids and removals, or does not
-	 * exist. */
+	/* Columns 1 and 2: no healthier copy exists; one exists.  Columns 3 to 5 are for a group
+	 * without a leader: the best other candidate is complete; it may still hold messages that
+	 * the last leader deleted; there is none. */
 	[CLAIM_FULL]         = { LEAD,      LEAD,            LEAD,       LEAD,         LEAD },
 	[CLAIM_IMPAIRED]     = { LEAD,      YIELD,           LEAD,       LEAD,         LEAD },
 	[CLAIM_UNRECONCILED] = { WATCH,     WATCH,           RELAY,      WATCH,        WATCH },
@@ -33,10 +36,10 @@ candidacy_stance(enum claim claim, enum contest contest)
 	return (stances[claim][contest]);
 }
 
-/* Rates how fit a copy is to lead.  One that is merely behind or cut off is rated fully fit: Raft
- * itself stops it from winning, and needs it to campaign.  So is the copy from which the group
- * began, if no worse than damaged: it alone has the stream's first messages, so no other member can
- * lead before it has. */
+/* Rates how fit a copy is to lead.  A copy that is merely behind or cut off is rated fully fit,
+ * because Raft's own rules decide whether it can win.  The copy from which the group began is rated
+ * fully fit even if damaged: it alone has the stream's first messages, so it has to be the first
+ * leader. */
 enum claim
 candidacy_claim(struct claimant c)
 {

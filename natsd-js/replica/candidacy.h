@@ -15,7 +15,8 @@ enum claim {
 	CLAIM_FULL, /* the copy is healthy, or Raft alone is to decide whether it leads */
 	/* The copy applies its log, but has a fault that another copy may not have. */
 	CLAIM_IMPAIRED,
-	/* The copy has fetched messages, but still lacks the leader's message ids and removals. */
+	/* The copy has caught up by fetching messages, but has yet to learn the leader's
+	 * deduplication ids and which messages the leader has deleted. */
 	CLAIM_UNRECONCILED,
 	/* The copy cannot apply its Raft log, and so cannot serve.  It may still have to be elected
 	 * to pass that log on, if no other member's is long enough to win. */
@@ -30,8 +31,12 @@ enum contest {
 	CONTEST_UNRIVALLED,
 	CONTEST_OUTRANKED,
 	/* In the remaining cases the group has had no leader for some seconds. */
-	CONTEST_VACANT, /* another member with a complete copy could lead, if it had the log */
-	/* Only a member that still lacks message ids and removals could lead. */
+	/* The group has no leader.  Another member has a complete copy of the stream, and could
+	 * lead once its Raft log is up to date. */
+	CONTEST_VACANT,
+	/* The group has no leader, and the other members that could lead have not finished catching
+	 * up: they have the messages, but may lack deduplication ids and may still hold messages
+	 * that the last leader deleted. */
 	CONTEST_VACANT_UNRECONCILED,
 	CONTEST_VACANT_ALONE, /* no other member could lead */
 	CONTESTS

@@ -76,8 +76,8 @@ log_start(struct js_consumer *c, enum op op, uint64_t seq, size_t trailer_bytes)
 	return (out);
 }
 
-/* Proposes the log item for an acknowledgement.  A request for redelivery is logged as a delivery
- * that is overdue. */
+/* Proposes the log item for a client's acknowledgement.  The log has no item for a NAK, so a NAK is
+ * logged as a delivery whose timestamp makes it due for redelivery. */
 static void
 log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 {
@@ -126,8 +126,9 @@ record_proposal(const struct proposal *p)
 	}
 }
 
-/* Logs the consumer's next sequence as OP_SKIP.  With a nonzero ordering `key`, the item also
- * carries `seq`, the first message that is held back for that key. */
+/* Logs the next stream sequence that the consumer will read, as an OP_SKIP item.  A consumer that
+ * delivers in order per key may pass a nonzero `key`; the item then also says that messages with
+ * that key are held back from sequence `seq` on. */
 static void
 record_position(struct js_consumer *c, uint64_t key, uint64_t seq)
 {
@@ -164,7 +165,8 @@ expire(struct js_consumer *c)
 	consumer_due(c, c->js->now + NS_PER_S);
 	if (a == NULL)
 		return;
-	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
+	/* A meta leader that runs nats-server 2.14 ignores the DELETE request below.  So every few
+	 * attempts, also propose the removal directly to the meta log. */
 	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && asset_is_settled(a))
 		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
 	call_body_begin(a->cluster->js, &j);
@@ -209,10 +211,10 @@ record(struct js_consumer *c, const struct consumer_event *e)
 
 /* ---- taking the lead ---- */
 
-/* Returns the stream sequence below which, by its committed state, the consumer may have skipped
- * messages that match its present filters, because it had other filters then.  Only a natsd leader
- * logs this sequence; without that, the filter changes that this member has seen itself count
- * too. */
+/* Returns the stream sequence from which the consumer's present filters have been in effect,
+ * according to its committed state.  Below it, the consumer may have skipped messages that match
+ * now.  A nats-server leader does not log this sequence; the filter changes that this server has
+ * seen are then used too. */
 static uint64_t
 committed_settled_from(const struct js_consumer *c)
 {
@@ -223,8 +225,9 @@ committed_settled_from(const struct js_consumer *c)
 	return (l->filters_hash == c->filters_hash ? l->progress.settled_from : l->progress.next_seq);
 }
 
-/* Copies the committed state in slices, then waits for a running rewrite of the consumer's stored
- * deliveries.  Replacing them now would force that rewrite to finish in one turn. */
+/* Copies, in slices, the consumer's committed state, which is to replace its pending deliveries.
+ * Returns WAIT_STREAM while the old deliveries are being rewritten to the store, since replacing
+ * them would force that write to finish in one turn. */
 static enum result
 copy_ledger(struct replica *r)
 {
@@ -481,9 +484,9 @@ status(struct js_consumer *c)
 	if (!consumer_is_replicated(c))
 		return ((struct consumer_log_status){ &c->progress, c->progress.settled_from,
 		    .provisional = replica_lacks_start(r), .pauses = r->parks });
-	/* A follower that is leaving its Raft group no longer tracks the committed state
-	 * (`followed` is false): it has copied that state into the consumer, and is about to free
-	 * it. */
+	/* `followed` tells the caller to read a follower's progress from the state that the Raft
+	 * log has committed (the ledger).  It is false once a follower that leaves its group has
+	 * copied the ledger into the consumer, because the ledger is about to be freed. */
 	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
 	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
 	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0,

@@ -1,14 +1,16 @@
 /*
  * Finds a replica whose messages differ from its leader's.
  *
- * A follower walks its stream in slices and asks the leader for the digest of each; nats-server does
- * not answer.  Removals reach two members at different times, so a difference counts only when both
- * digests stay the same for three rounds, in which each has applied what the other had.  The stream is then fetched again from that slice on (refetch.c).
- * If the two have different messages under one of its sequences, the copy is set aside instead.
- * A leader that differs from a majority hands over.
+ * A follower asks the leader for a hash (digest) of one range of messages after another;
+ * nats-server does not answer.  Members remove messages at different times, so a mismatch counts
+ * only if it is the same in three replies, with each side having applied the log as far as the
+ * other had.  The follower then fetches the stream again from that range on (refetch.c).  If the
+ * two hold different messages under one sequence, the follower's copy is instead taken out of
+ * service and kept.  A leader that differs from a majority steps down.
  *
- * Under a leader that orders expiry and configuration in the log, the comparison begins at the lower of
- * the two first sequences.  Under others each member removes its oldest messages at its own time.
+ * If the leader logs expiry and configuration changes, all copies should begin at the same
+ * sequence, so the comparison starts at the lower of the two first sequences.  Otherwise each
+ * member expires messages by its own clock, and a different beginning is ignored.
  */
 #include "config.h"
 
@@ -23,11 +25,13 @@
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
-#define SLICE_MAX	4096u /* most sequences that one digest covers */
+/* Most sequences that one hash covers when two copies of a stream are compared. */
+#define SLICE_MAX	4096u
 #define STEP_NS		NS_PER_S
 #define FIRST_PASS_NS	(2 * NS_PER_S)
 #define PASS_NS		(3600 * NS_PER_S) /* pause between two comparisons of the whole stream */
-/* Time until a request for a digest is repeated; a new leader does not answer at once. */
+/* Time until a follower asks its leader again for the hash of a range of messages.  A new leader
+ * may not answer the first request. */
 #define ASK_AGAIN_NS	(5 * NS_PER_S)
 /* Interval at which a follower that is short of space asks again, while the leader has agreed to
  * evict old messages and has not done so yet. */
@@ -44,13 +48,16 @@ struct audit {
 	uint64_t first, last;
 	uint64_t head;	     /* the leader's first sequence, if that is below this member's */
 	uint64_t term;	     /* the Raft term in which the leader was asked */
-	uint64_t difference; /* XOR of this copy's digest and the leader's */
+	/* XOR of this copy's and the leader's hash of the compared messages. */
+	uint64_t difference;
 	/* This member's applied log index when it first saw the present mismatch of digests. */
 	uint64_t seen_at;
 	unsigned rounds;     /* number of the leader's replies that showed the same mismatch */
-	/* A differing range is compared message by message up to this sequence. */
+	/* Once a range of messages is known to differ from the leader's, their timestamps are
+	 * compared one by one.  This is the last sequence compared so far. */
 	uint64_t examined;
-	/* Followers whose digest equalled this copy's in the last round, including this one. */
+	/* Number of followers, including this one, that replied to the last request that their hash
+	 * of the compared messages equals this copy's. */
 	unsigned agreeing;
 	struct call call;
 	/* When a follower with a full disk next asks what the leader has removed. */
@@ -118,9 +125,9 @@ copy_audit_take_request(struct request *rq, void *replica)
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
-	/* A follower replies only if its digest equals the one in the request.  A requester that
-	 * differs from the leader includes its own, to learn whether the leader is the one that is
-	 * wrong. */
+	/* A follower whose hash differs from the leader's puts that hash into its request.  Each
+	 * follower with the same hash replies, so the requester learns whether a majority
+	 * contradicts the leader. */
 	if (r->duty != DUTY_LEAD) {
 		if (pick(body, "digest").kind == JSON_NUMBER && pick_u64(body, "digest") == digest_of(r, first, last, &result) &&
 		    result == RESULT_OK)
@@ -130,8 +137,9 @@ copy_audit_take_request(struct request *rq, void *replica)
 	if (pick_bool(body, "outvoted") && r->step_down == STEP_DOWN_NONE)
 		replica_step_down(r, 0);
 	digest = digest_of(r, first, last, &result);
-	/* A leader that has lost messages is no reference: its limits may have kept messages that
-	 * the followers removed. */
+	/* A leader that has lost messages to damage does not reply to a comparison.  The loss left
+	 * room under the stream's limits, so it may hold old messages that its followers have
+	 * correctly removed. */
 	if (result != RESULT_OK || (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify")))
 		return;
 	time = pick_bool(body, "time") ? time_of(r, last, &result) : 0;
@@ -143,7 +151,8 @@ copy_audit_take_request(struct request *rq, void *replica)
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
 	json_ku64(&j, "removed", count_removed(r->stream->stored));
 	json_ku64(&j, "messages", stream_messages(r->stream->stored));
-	/* A busy stream reports 0, since it may not have finished an applied removal. */
+	/* Report applied index 0 while the stream is busy: it may still be removing messages for an
+	 * entry that counts as applied, so the hash may not match that index. */
 	json_ku64(&j, "applied", js_stream_is_busy(r->stream) ? 0 : r->group.applied.index);
 	json_kbool_oe(&j, "evicts", evicts);
 	json_ku64_oe(&j, "time", (uint64_t)time);
@@ -185,7 +194,8 @@ take_digest(struct request *rq, void *replica)
 		a->agreeing++;
 		return;
 	}
-	/* A slow read is not a difference, and a copy with lost messages is repaired anyway. */
+	/* Ignore the reply if the local messages could not be read in time, or if this copy has
+	 * lost messages to damage, for which it is repaired anyway. */
 	if (is_unfinished(result) || stream_lost(r->stream->stored) > 0)
 		return;
 	if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
@@ -248,9 +258,10 @@ ask(struct replica *r, struct audit *a)
 	copy_audit_ask(r, &a->call, a->first, a->last, &j);
 }
 
-/* Compares the leader's timestamp of a message with the local one.  The timestamp identifies a
- * message, whereas its content may differ if the copies applied a transform at different moments.
- * natsd up to 1.1.0 sends none. */
+/* Handles the leader's reply with the timestamp of one message.  If the local timestamp differs,
+ * the copies hold different messages under one sequence, and this copy is taken out of service.
+ * Contents are not compared: they can differ just because a subject transform took effect at
+ * different moments.  natsd up to 1.1.0 sends no timestamp. */
 static void
 take_time(struct request *rq, void *replica)
 {
@@ -291,7 +302,7 @@ resolve_difference(struct replica *r, struct audit *a, int64_t now)
 }
 
 static void
-follow_gaps(struct replica *r, struct json_value leader)
+fetch_removals_if_full(struct replica *r, struct json_value leader)
 {
 	uint64_t removed = pick_u64(leader, "removed");
 	const struct js_stream *s = r->stream;
@@ -338,7 +349,7 @@ take_removals(struct request *rq, void *replica)
 		replica_due(replica, a->room_at = s->js->now + EVICTION_NS);
 	if (js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
 		return;
-	follow_gaps(replica, body);
+	fetch_removals_if_full(replica, body);
 	if (below <= stream_first_seq(s->stored))
 		return;
 	task_purge(s, &(struct proposed_purge){ .below = below });
@@ -346,9 +357,9 @@ take_removals(struct request *rq, void *replica)
 }
 
 /*
- * Asks the leader what it has removed.  A follower with a full disk is stuck at a message, and
- * never reaches a later purge that would make room.  The leader's removals are final, so the
- * follower may carry them out ahead of its log.
+ * Asks the leader which messages it has removed, to free space on this follower.  With a full disk
+ * the follower cannot store the next message in its log, and so never reaches a later purge.
+ * Removed messages never return, so it may remove them ahead of its log.
  */
 static void
 ask_for_room(struct replica *r, struct audit *a, int64_t now)

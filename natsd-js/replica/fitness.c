@@ -9,7 +9,8 @@
 #define REPORT_LIFE_NS (5 * LAG_REPORT_NS / 2)
 #define ELECTION_NS (1500 * NS_PER_MS) /* time allowed for a change of leader */
 #define VACANCY_NS (3 * NS_PER_S)
-/* After this long without a leader, a copy that still lacks message ids and removals may lead. */
+/* After this long without a leader, a copy may lead that has fetched the messages, but has not
+ * learned the last leader's deduplication ids and which messages are deleted. */
 #define LAST_RESORT_NS (4 * NS_PER_S)
 #define PASSED_OVER_MIN_NS (2 * NS_PER_S)
 #define PASSED_OVER_MAX_NS (60 * NS_PER_S)
@@ -17,8 +18,8 @@
 static const struct {
 	const char *name;    /* the state's name in reports to other servers */
 	int64_t patience_ns; /* how long the state must last before the replica acts on it */
-	/* The state often hits all copies at once, so the reports of the others are awaited before
-	 * the leadership is given up. */
+	/* The fault often hits all copies at once, and a change of leader would then not help.  So
+	 * the leader waits for the others' health reports before it steps down. */
 	bool often_shared;
 } states[] = {
 	[FITNESS_FIT] = { "fit", 0, false },
@@ -86,9 +87,10 @@ is_last_resort(const struct replica *r)
 	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false));
 }
 
-/* Whether the copy has caught up far enough to serve as the leader.  One that still lacks message
- * ids and removals may if no complete copy can, or if it is elected, unless it was elected only to
- * replicate its log to the others (an observer). */
+/* Whether the copy has caught up far enough to serve as the leader.  A copy that has the messages,
+ * but not yet the deduplication ids and the list of deleted messages, may serve in three cases: it
+ * is already elected, and not just to pass its log on (as an observer); it is the only member; or
+ * no complete copy can lead. */
 bool
 fitness_may_lead(const struct replica *r)
 {
@@ -154,8 +156,9 @@ lacks_entries(enum fitness state)
 	return (state == FITNESS_BEHIND || state >= FITNESS_CATCHING_UP);
 }
 
-/* Publishes this copy's state to all servers.  Older natsd releases take any report on this subject
- * to mean "catching up", so they too place no consumer on the sender. */
+/* Publishes this copy's health to all servers, so that the meta leader places no consumer on an
+ * unhealthy copy.  Older natsd releases read every such report as "catching up", which has the same
+ * effect. */
 static void
 send_report(struct replica *r)
 {
@@ -304,8 +307,9 @@ fitness_lag(const struct replica *r, uint64_t peer)
 
 /* ---- comparing copies ---- */
 
-/* Whether the peer's copy is healthier than this one.  Of two damaged copies, the better one holds
- * the last message in which they differ, since it can repair the other's end. */
+/* Whether the peer's copy is healthier than this one.  If both have lost messages, the highest
+ * sequence that only one of them holds decides.  The copy that holds it is better, since the other
+ * can fetch everything from that sequence on from it. */
 static bool
 has_better_copy(const struct replica *copy, uint64_t peer)
 {
@@ -313,14 +317,16 @@ has_better_copy(const struct replica *copy, uint64_t peer)
 	const struct node *node = node_of(copy->cluster, peer);
 	struct loss_match losses;
 
-	/* Wait for the peer's reply to poll_silent_members, since a nats-server accepts the
-	 * leadership even while it lacks messages. */
+	/* A nats-server does not report lost messages by itself, and accepts the leadership even if
+	 * it has lost some.  So it does not count as healthier before it has replied to
+	 * poll_silent_members. */
 	if (copy->log.standing.state == FITNESS_DAMAGED && stream_lost(copy->stream->stored) > 0 && report.until == 0 &&
 	    node->cannot_reconcile && !node->dated)
 		return (false);
 	if (report.state != copy->log.standing.state)
 		return (report.state < copy->log.standing.state);
-	/* A copy that has lost its record of removals can get it back only as a follower. */
+	/* A copy that has lost its record of which messages are deleted is the worse one: it has to
+	 * be a follower, to get that list from a leader. */
 	if (report.lost_removals != stream_lost_removals(copy->stream->stored))
 		return (!report.lost_removals);
 	losses = loss_match_now(copy->stream->stored, report.losses);
@@ -344,8 +350,9 @@ is_outranked(const struct replica *r)
 	return (r->group.peer_count == 0);
 }
 
-/* Whether this copy is cut off from enough members to form a quorum, which may then have a leader
- * and accept writes.  Members that have announced their shutdown do not count. */
+/* Whether the members that this server cannot reach are enough for a quorum.  They may then have
+ * elected a leader and accepted writes that this copy lacks.  Members that have announced their
+ * shutdown do not count. */
 static bool
 is_outnumbered(const struct replica *r)
 {
@@ -401,9 +408,10 @@ is_vacant(const struct group *g)
 	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
 }
 
-/* Whether the group has no leader, all other assigned servers are catching up, and this copy has
- * the highest last sequence.  False for twice LAST_RESORT_NS, so that a member that lacks only
- * message ids and removals is elected first: its log may have the missing messages. */
+/* Whether the group has no leader, all other assigned servers are still fetching messages, and this
+ * copy has the highest last sequence.  False until there has been no leader for twice
+ * LAST_RESORT_NS.  A member that has finished fetching may lead after half that time and should
+ * come first, since its log may have the missing messages. */
 bool
 fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
 {
@@ -436,8 +444,9 @@ claim_of(const struct replica *r)
 	return (candidacy_claim(c));
 }
 
-/* If a healthier copy exists but the group stays without a leader, that copy is ignored for a
- * while, twice as long each time. */
+/* Updates the period for which this replica campaigns although a healthier copy `exists`.  The
+ * period begins when the healthier copy has failed to get elected (`has_left_vacancy`), and doubles
+ * with each failure. */
 static void
 track_rival(struct rival *x, bool exists, bool has_left_vacancy, int64_t now)
 {
@@ -503,8 +512,8 @@ fitness_review(struct replica *r)
 }
 
 /* Gives up the meta leadership if the local copy of a stream is stuck and a healthier one exists.
- * Stream updates and new consumers pass through the queue of the meta leader's own copy, which
- * would delay or refuse them. */
+ * On the meta leader, requests to update the stream or add a consumer wait in the request queue of
+ * the local copy, so a stuck copy would block them for the whole cluster. */
 static void
 resign_meta_if_stuck(const struct replica *r)
 {
@@ -518,9 +527,9 @@ resign_meta_if_stuck(const struct replica *r)
 }
 
 /* Reviews the replica's health.  An unhealthy copy of a stream reports to the other servers and
- * asks for repair.  A copy that has recovered sends one more report only if it had reported lag,
- * which stream info shows.  Other reports just expire, so that copies that recover together cause
- * no change of leader. */
+ * asks for repair.  Recovery is announced only if the last report showed lag, to correct the lag in
+ * stream info.  Otherwise the last report is left to expire: if all copies recover together, the
+ * first to announce it would look healthier and cause a change of leader. */
 void
 fitness_tend(struct replica *r)
 {

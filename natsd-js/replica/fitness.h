@@ -24,8 +24,8 @@ enum fitness fitness_of(const struct js_stream *, const char **reason);
  * still catching up, and this copy has the highest last sequence. */
 bool fitness_has_fetched_most(const struct replica *, const struct peers *);
 
-/* fitness_may_lead - whether the sync stage (sync.h) of a stream's replica allows it to lead
- * now. */
+/* fitness_may_lead - whether a stream's replica has caught up far enough (sync.h) to serve as the
+ * leader now. */
 bool fitness_may_lead(const struct replica *);
 
 struct fitness_report {

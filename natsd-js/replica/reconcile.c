@@ -65,7 +65,8 @@ take_reply(struct request *rq, void *replica)
 	struct reconciliation *x = r->log.reconciliation;
 
 	steps_take_bytes(rq->msg.payload.n);
-	/* A reply to another request starts over, since pieces of two lists cannot be combined. */
+	/* The leader's list of deleted sequences arrives in pieces.  If this piece answers another
+	 * request than the last piece did, start the list anew: the two may differ. */
 	if (call_part(rq) != x->answered)
 		x->gaps.listed = 0;
 	x->answered = call_part(rq);
@@ -75,8 +76,9 @@ take_reply(struct request *rq, void *replica)
 	group_wake(&r->group);
 }
 
-/* Asks the leader for the next message ids, or for its removed sequences.  A request may wait long
- * behind publishes there, so its reply is still accepted after it has been repeated. */
+/* Asks the leader for its next page of deduplication ids, or for its deleted sequences.  The
+ * request may wait long behind publishes on the leader, so a late reply is accepted even after the
+ * request was sent again. */
 static void
 ask(struct replica *r, struct reconciliation *x)
 {
@@ -125,8 +127,9 @@ store_ids(struct js_stream *s, struct fifo *ids)
 	return (RESULT_OK);
 }
 
-/* Removes the messages that the leader has removed.  The copy's last sequence is not advanced: the
- * log entries of later sequences carry more than their messages, and must still be applied. */
+/* Removes the messages that the leader has listed as deleted, but does not advance this copy's last
+ * sequence.  Log entries up to the last sequence would be skipped as already stored, and their
+ * other effects, such as deduplication ids, would be lost. */
 static enum result
 remove_gaps(struct js_stream *s, struct reconciliation *x)
 {
@@ -190,8 +193,9 @@ reconcile_enter_stage(struct replica *r)
 	}
 }
 
-/* Whether no leader can supply message ids and removals: this server leads, or the leader lacks
- * that feature.  An elected observer does not count, as it soon passes the leadership on. */
+/* Whether no leader can send this copy its deduplication ids and deleted sequences: this server is
+ * the leader, or the leader lacks that feature.  Being elected as an observer, only to pass the log
+ * on, does not count, since another leader soon follows. */
 static bool
 has_nobody_to_ask(const struct replica *r)
 {
@@ -200,10 +204,11 @@ has_nobody_to_ask(const struct replica *r)
 	return ((group_is_elected(g) && !g->observer) || node_of(r->cluster, g->status.leader)->cannot_reconcile);
 }
 
-/* Finishes without the leader's list of removals.  It is then unknown which old messages the
- * fetched ones have displaced, so the stream's limits are enforced instead. */
+/* Ends the catch-up without the leader's list of deleted messages.  This copy then cannot know
+ * which old messages the leader dropped to stay within the stream's limits, so it enforces the
+ * limits itself. */
 static enum result
-do_without(struct replica *r)
+finish_without_leader(struct replica *r)
 {
 	enum result result;
 
@@ -223,11 +228,12 @@ await_leader(struct replica *r, struct reconciliation *x)
 	const struct group *g = &r->group;
 
 	if (has_nobody_to_ask(r))
-		return (do_without(r));
+		return (finish_without_leader(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))
 		ask(r, x);
-	/* Clear the failure once the disk has room.  The failed message is retried only after an
-	 * election, in which a failed replica would not campaign. */
+	/* A replica that failed to store a message on a full disk does not campaign, and retries
+	 * the message only under a leader.  So if there is no leader and the disk has room again,
+	 * clear the failure to let the replica campaign. */
 	if (sync_is_making_room(r->log.stage) && g->status.leader == 0 && !store_is_full(r->stream->lane->store))
 		replica_fail(r, NULL);
 	return (WAIT_PEER);

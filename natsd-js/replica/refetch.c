@@ -1,8 +1,9 @@
 /*
  * The repair of a copy that has lost messages, differs from its leader, or is offline because of its files.
  *
- * The stream is cut before the first bad sequence, or discarded as a whole, and its snapshot and log are applied again.
- * That also removes good messages, so it begins only when a leader has shown that it holds them all.
+ * The copy is truncated before the first bad sequence, or deleted as a whole, and is then rebuilt
+ * from the leader's messages and the Raft log.  Truncating also removes good messages, so the
+ * repair begins only when a leader has shown that it holds them all.
  */
 #include "config.h"
 
@@ -75,8 +76,9 @@ refetch_begin(struct replica *r, uint64_t from)
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
 	r->stream->repair_from = from;
 	replica_replay(r);
-	/* Force a snapshot: if replaying the log itself causes the difference, the next repair must
-	 * start after those entries. */
+	/* Have the log compacted soon after it is applied again.  If applying these entries is what
+	 * makes the copy differ, the next repair then fetches their messages from the leader
+	 * instead. */
 	r->group.compaction.entries = r->group.compact_entries;
 	reconcile_begin(r, from - 1);
 	replica_sync(r, SYNC_DIFFERS);
@@ -167,8 +169,8 @@ refetch_should_discard(const struct replica *r, const struct asset *a)
 
 /* ---- asking the leader, which may be a nats-server ---- */
 
-/* Asks the leader for a digest, to make it read the messages that would be removed here.  It may
- * have damage of its own that it has not found yet. */
+/* Makes the leader read its messages `first` to `last`, by asking for their hash.  The repair will
+ * delete them here and fetch them again, so any damage on the leader has to be found first. */
 static void
 ask_to_read(struct replica *r, uint64_t first, uint64_t last)
 {
@@ -206,8 +208,9 @@ verify_next_slice(struct replica *r)
 	ask_to_read(r, first, shared != 0 ? MIN(last, shared - 1) : last);
 }
 
-/* Has the leader read its next range of messages before an offline copy is deleted.  That copy
- * cannot tell which messages it has, so the leader reads all. */
+/* Before an unreadable local copy is deleted and fetched again, the leader must prove that it can
+ * read all its own messages.  Asks the leader to read the next range or, after the last, queues the
+ * deletion. */
 static void
 verify_for_discard(struct replica *r)
 {
@@ -236,9 +239,10 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 	verify_for_discard(r);
 }
 
-/* Chooses the lost sequence from which this copy is fetched again.  The range may include a message
- * that the leader has lost only if every copy has lost it.  A nats-server sends no digests, so it
- * is not asked to verify the range. */
+/* Chooses the lost sequence at which this copy is truncated and fetched again, then has the leader
+ * check that it can read its messages from there on.  That range may include a message that the
+ * leader has lost only if every copy has lost it.  A nats-server leader cannot be asked for the
+ * check. */
 static void
 plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_last_seq)
 {

@@ -262,8 +262,9 @@ replica_set_duty(struct replica *r, enum duty duty)
 		return;
 	r->duty = duty;
 	js_signal(r->stream->js, WAIT_PEER);
-	/* Ignore requests from before the takeover, unless this copy has served alone until now, so
-	 * that no other leader can have run them. */
+	/* Requests that arrived before this server took over are ignored, since the previous leader
+	 * may have run them.  A copy that was the only replica until now had no previous leader,
+	 * and serves them. */
 	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->logging == LOGGING_PARTIAL))
 		replica_lead_from(r, r->group.took_over_at);
 	r->awaits_log = false;
@@ -310,8 +311,9 @@ is_only_member(const struct replica *r)
 	return (members.n == 1 && members.id[0] == r->cluster->self);
 }
 
-/* For a replica that is about to lead: if it is still empty after an interrupted restore, no peer
- * has the messages either.  Then asks for the stream's removal and returns true. */
+/* Called before a replica begins to lead.  If its restore from a backup was interrupted and it is
+ * still empty, no peer has the messages either.  In that case asks the meta leader to remove the
+ * stream, and returns true. */
 static bool
 abandons_restore(struct replica *r)
 {
@@ -324,9 +326,10 @@ abandons_restore(struct replica *r)
 	return (a != NULL && (a->applied == NULL || a->applied->state.n > 0));
 }
 
-/* Whether this elected but empty copy must leave the leadership to the server that restored the
- * stream; if so, hands it back.  That server may lose the leadership before it has logged its
- * snapshot, and any other member would then serve an empty stream. */
+/* Whether this copy, elected while still empty, must not serve because the stream's messages are
+ * only on the server from which the group began (the founder), as after a restore.  If so, passes
+ * the leadership to the founder.  This happens when the founder loses the leadership before it has
+ * logged its snapshot. */
 static bool
 awaits_founder(struct replica *r)
 {
@@ -336,8 +339,9 @@ awaits_founder(struct replica *r)
 	uint64_t founder = as != NULL ? membership_founder(&as->group) : 0;
 	unsigned state = group_peer(&r->group, founder)->state;
 
-	/* Do not wait for a nats-server: it logs no configuration, so a stream that is really empty
-	 * looks like one whose snapshot is missing. */
+	/* Do not wait for a founder that runs nats-server.  A natsd logs the configuration when it
+	 * leads, which ends the wait.  A nats-server does not, so for a stream that is really empty
+	 * the wait would never end. */
 	if (founder == r->cluster->self || !(state & PEER_MEMBER) || node_of(r->cluster, founder)->ignores_offers)
 		return (false);
 	if ((state & PEER_LIVE) && r->stream->js->now >= r->resume_until) {
@@ -391,8 +395,9 @@ replica_confirm(struct replica *r)
 		lead_alone(r);
 }
 
-/* Marks the replica's state as missing from the log.  If all members have lost the log, the next
- * leader has to write that state into the new one. */
+/* Called when natsd-raft has lost the group's log.  Notes that the replica holds state that the log
+ * does not describe: if all members have lost the log, the next leader has to write its state into
+ * the new one. */
 void
 replica_lose_log(struct group *g)
 {
@@ -574,8 +579,9 @@ replica_open_offline(struct replica *r, const struct membership *m)
 		open_group(r, &m->peers, GROUP_OBSERVER | (m->desired.set ? GROUP_JOINING : 0));
 }
 
-/* Waits until the Raft log may be deleted.  The last member's log may hold acknowledged changes,
- * which must be durable in the store first. */
+/* Returns RESULT_OK once the replica's Raft log may be deleted: its committed entries are applied,
+ * and their effects are durable in the store.  If this server is the group's last member, the log
+ * may be the only record of acknowledged changes. */
 static enum result
 drain(struct replica *r)
 {
@@ -645,10 +651,11 @@ is_joining(const struct replica *r, const struct membership *m, bool created)
 	return (m->scale_up && created && membership_preferred(m) != r->cluster->self);
 }
 
-/* Whether this server was never in the group, so that its empty log is new rather than lost.  False
- * while the group grows, since empty members might outvote the one with the data. */
+/* Whether this server was never in the Raft group, so that its empty log is new rather than lost
+ * and it may vote at once.  False while the group is scaled or moved, since new, empty members
+ * could then outvote the member with the data. */
 static bool
-is_unseen(const struct replica *r, const struct membership *m)
+was_never_member(const struct replica *r, const struct membership *m)
 {
 	const struct asset *a = asset_of(r);
 
@@ -666,9 +673,10 @@ lacks_assignment(const struct js_consumer *c)
 	return (a == NULL || a->applied == NULL);
 }
 
-/* Delays the first log of a restored interest stream until all its consumers are assigned, since
- * another leader would remove the messages of a consumer that it does not know.  `configured` then
- * tells the other members how far they must have applied the meta log. */
+/* For a restored stream with interest retention: returns RESULT_OK once all its consumers are
+ * assigned, so that its Raft group may be opened.  A leader on another server would remove messages
+ * that an unassigned consumer needs.  Sets `configured` to the meta log index that the other
+ * members must reach to know all these consumers. */
 static enum result
 await_consumer_assignments(struct replica *r)
 {
@@ -692,10 +700,10 @@ await_consumer_assignments(struct replica *r)
 	return (RESULT_OK);
 }
 
-/* Opens the replica's Raft group.  A copy that has served without peers first stores that it has a
- * group: after a crash it would otherwise serve alone again, and give out sequences that the log
- * has used.  Only the process that stores this opens the group as new; after a restart, an empty
- * log may be a lost one. */
+/* Opens the replica's Raft group.  A copy that has been the only replica (`has_served`) first
+ * records durably that it now has a group.  Otherwise it would serve alone again after a crash, and
+ * reuse sequences that the group has given out.  After a restart the group is not opened as new,
+ * because an empty log may then be a lost one. */
 static enum result
 join(struct replica *r, const struct membership *m, bool created, bool has_served)
 {
@@ -719,7 +727,7 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 		options = GROUP_JOINING;
 	else if (created || r->logging == LOGGING_PARTIAL)
 		options = (created || r->joined_commit != 0 ? GROUP_NEW : 0) | (preferred ? GROUP_PREFERRED : 0);
-	else if (is_unseen(r, m))
+	else if (was_never_member(r, m))
 		options = GROUP_NEW;
 	open_group(r, &m->peers, options);
 	return (RESULT_OK);

@@ -92,8 +92,8 @@ enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP
  * it. */
 struct refetch {
 	struct call call;
-	/* The leader of `term` can replace all messages from the lost sequence `from` on; 0 if no
-	 * leader has said so. */
+	/* The leader of Raft term `term` has reported that it holds the messages from sequence
+	 * `from` on, which this copy needs for its repair.  `from` is 0 if no leader has. */
 	uint64_t term, from;
 	uint64_t shared_above; /* messages lost above this sequence are lost on every copy */
 	/* Progress of the check that the leader can read its messages: the last sequence that it
@@ -109,8 +109,8 @@ struct stream_log {
 	/* Number of logged messages that got no sequence because their atomic batch was
 	 * incomplete. */
 	uint64_t failed;
-	/* Term of the leader that puts configuration changes into the stream's log (stream_note.c);
-	 * 0 if they are taken directly from the meta log. */
+	/* The last Raft term whose leader logged the stream's configuration in the stream's own log
+	 * (stream_note.c).  0 if this copy takes the configuration from the meta log instead. */
 	uint64_t noted_term;
 	/* The meta log index that this server must have applied to know the last configuration in
 	 * the stream's log, and the consumers restored with the stream; 0 if none. */
@@ -118,16 +118,17 @@ struct stream_log {
 	/* This server's peer id when the copy was last matched to its assignment; 0 if not
 	 * known. */
 	uint64_t member;
-	/* The copy's stage of catching up with its leader (sync.h).  A restart keeps only whether
-	 * message ids and removals must still be fetched, and where a truncation began. */
+	/* The copy's stage of catching up with its leader (sync.h).  Only two facts about it
+	 * survive a restart: whether the leader's deduplication ids and deleted sequences are still
+	 * needed, and the sequence at which a repair truncates the copy. */
 	enum sync_stage stage;
 	bool replaying; /* the entries being applied have messages that the store already holds */
 	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
 	uint64_t replay_next;
 
 	enum tenure tenure;
-	/* Whether the replica was loaded from the store, and whether it was marked there as having
-	 * lost its meta log (replica_lost_meta_log). */
+	/* was_loaded: the replica was read from the store, not created by this process.
+	 * had_lost_meta_log: its stored record says that the meta log that assigned it was lost. */
 	bool was_loaded, had_lost_meta_log;
 	/* How often the other servers were asked whether the stream was deleted, while the meta log
 	 * was current. */
@@ -144,11 +145,12 @@ struct stream_log {
 	 * expire messages. */
 	uint64_t config_note, expiry_note;
 	uint64_t last_proposed; /* the stream's last sequence, counting the proposals in flight */
-	/* Serial number of the last proposal for which it is not recorded which subjects it
-	 * changes.  Checks that depend on a subject's messages wait until it is applied. */
+	/* Serial number of the last Raft proposal that may change subjects not listed in `touched`.
+	 * A publish whose checks depend on the stored messages of a subject waits until that
+	 * proposal is applied. */
 	uint64_t barrier;
-	/* The subjects and message ids of proposals are recorded in `touched`.  Off until a publish
-	 * check first needs them. */
+	/* Whether the leader records in `touched` the subjects and message ids of its unapplied
+	 * proposals.  Off until the checks of a publish first need them. */
 	bool tracking;
 	/* Maps the hash of each subject and message id in an unapplied proposal to the last such
 	 * proposal. */
@@ -156,8 +158,9 @@ struct stream_log {
 	/* The subject and message id hashes of `touched`, oldest first, to drop each once its
 	 * proposal is applied.  Each record: proposal number u64, hash u64. */
 	struct fifo touches;
-	/* Subject filters (str32) of applied purges that keep the newest messages.  For each, the
-	 * leader has yet to log a second purge up to the first message that was kept. */
+	/* Subject filters (str32) of applied purges with the option "keep".  For each, the leader
+	 * has yet to log a second purge with an explicit end sequence, so that all members keep the
+	 * same messages. */
 	struct fifo purges;
 	LIST_HEAD(, catchup_sender) senders;
 
@@ -187,9 +190,9 @@ struct stream_log {
 	/* At the last count, some of the stream's consumers were missing or not yet loaded on this
 	 * server. */
 	bool lacks_consumers;
-	/* How often this server had caught up with or fallen behind the meta log
-	 * (cluster->currency) when it last counted the stream's consumers.  The count is stale if
-	 * that has changed. */
+	/* The value of cluster->currency when this server last checked that it has all the stream's
+	 * consumers.  If the value has changed, the server has since fallen behind or caught up
+	 * with the meta log, and the check is outdated. */
 	uint64_t consumers_counted_epoch;
 	/* The meta log's applied index when this server last checked that it has all of the
 	 * stream's consumers. */
@@ -233,7 +236,8 @@ struct replica {
 	/* Requests are being postponed until this replica can serve them.  Its stream counts such
 	 * replicas in `parking`. */
 	bool parks;
-	bool confirmed;	 /* the assignment is known to be still valid since the server's start */
+	/* Since its start, this server has learned that the replica is still assigned to it. */
+	bool confirmed;
 	bool awaits_log; /* a request is waiting for proposals in flight to be applied */
 	/* A restart may have interrupted the stream's restore here, so only a peer could have the
 	 * messages. */
@@ -250,8 +254,8 @@ struct replica {
 	char *failure; /* why the replica cannot apply its log; NULL if it can */
 	struct timer timer;
 	struct endpoint *endpoints;
-	/* The running poll of which of the stream's servers respond, used for example before a new
-	 * consumer is confirmed to the client; NULL if there is none. */
+	/* The running poll of the stream's servers, or NULL.  It shows, for example, which of them
+	 * know a new consumer before the creation is confirmed to the client. */
 	struct roll_call *roll_call;
 	/* The snapshot that a consumer is preparing to begin its Raft log with; may be NULL. */
 	struct founding *founding;
@@ -339,10 +343,10 @@ void successor_ask(struct replica *);
 bool successor_has_all(const struct replica *);
 bool successor_write_time(struct json_out *, const struct replica *, uint64_t seq);
 
-/* replica_may_set_aside - true for the assigned, readable copy of a file stream.  A memory stream
- * may continue from any copy.
- * replica_set_aside - permanently makes such a copy an orphan, because its contents contradict the
- * leader's. */
+/* replica_set_aside - permanently takes a stream's copy out of service, keeping its data, because
+ * its contents contradict the leader's.
+ * replica_may_set_aside - whether that is allowed: only for the assigned, readable copy of a file
+ * stream. */
 bool replica_may_set_aside(const struct replica *);
 void replica_set_aside(struct replica *, const char *why);
 
@@ -367,7 +371,8 @@ void replica_lead_from(struct replica *, int64_t at);
 void replica_set_duty(struct replica *, enum duty);
 void replica_set_logging(struct replica *, enum logging);
 void replica_due(struct replica *, int64_t at);
-/* replica_resume - sets the replica's timer to fire once the wait that the result names is over. */
+/* replica_resume - sets the replica's timer to continue work that ended with the given result: for
+ * a WAIT_* result, when that event occurs. */
 void replica_resume(struct replica *, enum result);
 void replica_update_parking(struct replica *);
 void replica_group_changed(struct replica *);
@@ -417,9 +422,10 @@ enum result replicas_load_consumers(struct js_stream *, struct stream_keys_curso
 /* replicas_load_alone - replaces replicas_load on a server without a cluster.  A replicated stream
  * stops being a replica when it is first changed there. */
 void replicas_load_alone(struct js_stream *);
-/* replica_lost_meta_log - whether the meta log that assigned this copy is lost, and no other has
- * confirmed the copy since.  A recorded deletion of the stream is then not trusted: the copy may
- * have accepted messages afterwards, as when old disks were restored. */
+/* replica_lost_meta_log - whether the meta log that assigned this copy was lost, and no later meta
+ * log has assigned the copy.  A record that the stream was deleted then does not get the copy
+ * deleted: the copy may come from a restored disk, and hold messages accepted after the
+ * deletion. */
 bool replica_lost_meta_log(const struct replica *);
 /* replica_mark_meta_loss - marks the stored replica of a stream that is not loaded as having lost its
  * meta log. */
@@ -438,7 +444,8 @@ void replica_write_cluster(struct json_out *, const struct js_stream *, const st
 void replica_advise(const struct replica *, bool elected);
 /* replica_log_fault - the error text for a Raft group with GROUP_FAILED or GROUP_DIVERGED. */
 const char *replica_log_fault(const struct replica *);
-/* replica_peer_lags - the leader finds that member silent, or far behind without being sent what it lacks. */
+/* replica_peer_lags - on the leader: whether `peer` is silent or far behind.  A reachable peer to
+ * which the missing messages are being sent does not count. */
 bool replica_peer_lags(const struct replica *, uint64_t peer);
 const char *replica_fault(const struct replica *); /* why it is unhealthy, or NULL */
 
@@ -472,11 +479,12 @@ void stream_log_forget_applied(struct replica *);
  * own log (a note), rather than directly from the meta log. */
 bool note_orders_config(const struct replica *);
 
-/* note_propose - on the leader, logs an expiry, the positions of sources, or that a mirror has
- * caught up.  An operation of struct stream_log_ops. */
+/* note_propose - on the leader, proposes a log item that tells all members to expire old messages,
+ * how far the stream's sources have been read, or that a mirror has caught up. */
 enum result note_propose(struct js_stream *, enum log_note);
 
-/* note_config - the leader proposes the assignment's configuration, if that is new or the term begins. */
+/* note_config - on the leader, proposes the stream's configuration to the stream's own log, if the
+ * assignment has changed it or if `begins_term` is set. */
 void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
@@ -515,8 +523,9 @@ extern const struct group_ops consumer_group_ops;
  * RESULT_OK when done. */
 enum result consumer_log_prepare_lead(struct replica *);
 void consumer_log_lead(struct replica *);
-/* consumer_log_leave - moves the committed state into the consumer before its log is deleted.
- * Returns RESULT_OK once the lane's open commit has all of it. */
+/* consumer_log_leave - copies the state that the Raft log has committed into the consumer, before
+ * the log is deleted.  Returns RESULT_OK once the store's next commit will make all of that state
+ * durable. */
 enum result consumer_log_leave(struct replica *);
 /* consumer_take_ledger - replaces the consumer's positions and pending deliveries by the committed
  * ones in the ledger. */
@@ -585,10 +594,11 @@ void copy_audit_take_request(struct request *, void *replica);
  * space is short here.  copy_audit_ask_to_evict requests that. */
 bool copy_audit_leader_evicts(const struct js_stream *);
 void copy_audit_ask_to_evict(struct js_stream *);
-/* copy_audit_slice_end - the last sequence of the longest range from `first` that one digest may
- * cover. */
+/* copy_audit_slice_end - copies of a stream are compared by hashing ranges of messages.  Returns
+ * the last sequence of the range that begins at `first`. */
 uint64_t copy_audit_slice_end(const struct stream *, uint64_t first);
-/* copy_audit_slice_span - how many sequences one digest may cover in a stream of that size. */
+/* copy_audit_slice_span - how many sequences are hashed at a time to compare the copies of a stream
+ * with this many messages and bytes. */
 uint64_t copy_audit_slice_span(uint64_t messages, uint64_t bytes);
 void copy_audit_free(struct replica *);
 
@@ -601,8 +611,8 @@ void refetch_begin(struct replica *, uint64_t from);
 /* refetch_resume - continues, after loading, a repair from sequence `from`; 0 means that none was
  * running. */
 void refetch_resume(struct replica *, uint64_t from);
-/* refetch_tend - begins or continues the truncation for a repair.  Returns false if there is
- * nothing to do. */
+/* refetch_tend - begins or continues to truncate a damaged copy, whose later messages are then
+ * fetched from the leader again.  Returns false if there is nothing to do. */
 bool refetch_tend(struct replica *);
 
 /* refetch_should_discard - whether this offline copy is to be deleted now, because its leader has shown

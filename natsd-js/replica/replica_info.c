@@ -235,8 +235,8 @@ take_info_request(struct request *rq, void *replica)
 		json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
 		json_object_end(&j);
 	} else if (pick_bool(question, "state")) {
-		/* Reply only when the reported state is durable, since a move may delete the old
-		 * copy next. */
+		/* Reply only when the reported state is durable.  If the stream is being moved to
+		 * this server, the reply may cause the copy on the old server to be deleted. */
 		asked.lane = r->stream->lane;
 		write_peer(&j, "peer", r->cluster->self);
 		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);

@@ -39,8 +39,9 @@ restart_position(const struct replica *r)
 	return (r->log.batch.count > 0 ? r->log.batch.start : r->group.applied);
 }
 
-/* Whether the copy must ask its leader for ids and removals after a restart.  This includes a lost
- * record of removals, a fact that the store itself forgets at a restart. */
+/* Whether, after a restart, the copy must ask its leader for the deduplication ids and the deleted
+ * sequences.  Also true if damage has destroyed the local record of deleted messages, because the
+ * store does not remember that damage across a restart. */
 static bool
 restarts_unreconciled(const struct replica *r)
 {
@@ -219,8 +220,9 @@ keep_none(void *unused, struct str key, struct str value)
 	return (false);
 }
 
-/* Deletes the replica records before the stream's first change outside its cluster, which may give
- * the same sequences to other messages.  Back in the cluster, the stream is then an orphan. */
+/* Deletes the stream's stored cluster state before a server without a cluster first changes the
+ * stream.  The cluster may use the same sequences for other messages, so this copy must not serve
+ * as a replica if the server rejoins. */
 static enum result
 leave_cluster(struct js_stream *s)
 {

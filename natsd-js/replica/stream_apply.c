@@ -50,8 +50,9 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
 	    reconcile_omits(r, seq) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
-	/* A skipped message is accepted on a full disk too: that frees more log space than its id
-	 * takes. */
+	/* A message that only uses up its sequence, without being stored, is accepted on a full
+	 * disk too.  At most its deduplication id is written, and applying it lets the larger Raft
+	 * log entry be compacted. */
 	p.proposed.m.promised |= p.proposed.skipped;
 	result = publish_propose(&p);
 	replica_fail(r, result == RESULT_ERROR ? p.why.text : NULL);
@@ -81,9 +82,9 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
-/* Takes the copy out of service, keeping its data, if a replayed message is not the one stored
- * under its sequence.  This is checked only under a natsd leader, since a nats-server may count the
- * entries without a sequence differently. */
+/* Takes the copy out of service, keeping its data, if a message replayed from the log is not the
+ * one stored under `seq`.  Checked only under a natsd leader: `seq` is computed by subtracting the
+ * logged messages that were rejected, which a nats-server may count differently. */
 static enum result
 check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
 {
@@ -253,10 +254,10 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 	return (what->below > 1);
 }
 
-/* After a purge with "keep", the leader logs a second purge up to the first matching message that
- * is left.  A member that was catching up may lack newer messages, and would otherwise keep older
- * ones instead.  That is safe even after later removals: all matches below that message are gone on
- * the leader. */
+/* After a purge that keeps the newest N messages, the leader logs a second purge of all matching
+ * messages below the first one that it still has.  A member that was catching up may have lacked
+ * some of the newest N, and kept older ones instead.  The second purge removes those, and removes
+ * nothing on the leader. */
 static void
 log_ends_of_purges(struct replica *r)
 {
@@ -322,7 +323,8 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (is_unfinished(done.p.result))
 		return (done.p.result);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
-	/* A purge beyond the last message skips sequences. */
+	/* A purge up to a sequence beyond the last message makes that sequence the stream's next
+	 * one. */
 	if (op == OP_PURGE && r->log.replay_next != 0 && done.p.purge.what.below > r->log.replay_next)
 		r->log.replay_next = done.p.purge.what.below;
 	if (op == OP_PURGE && done.result == 0 && r->group.leading && done.p.purge.what.keep > 0 &&
@@ -442,8 +444,8 @@ changed(struct group *g)
 	check_history(r);
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
-	/* Continue to fetch the leader's message ids and removals.  Applying an item does that too,
-	 * but no further item may come. */
+	/* If this copy is catching up, continue to fetch the leader's deduplication ids and deleted
+	 * sequences.  Applying a log item does so too, but the stream may be idle. */
 	if (g->applied.index > 0 && r->stream->offline == NULL && replica_is_assigned(r) && !sync_is_cutting(r->log.stage))
 		group_resume(g, reconcile_advance(r));
 	replica_group_changed(r);

@@ -151,9 +151,9 @@ note_config(struct replica *r, bool begins_term)
 	stream_config_free(config);
 }
 
-/* On the leader, logs an expiry, the positions of sources, or that a mirror has caught up.  An
- * expiry that is not proposed now is not lost: the expiry timer is set again by each note that is
- * applied, including the first one of a new leader. */
+/* On the leader, proposes a log item (a note) that tells all members to expire old messages, how
+ * far the sources have been read, or that a mirror has caught up.  It is safe to skip an expiry
+ * here: applying a note, such as a new leader's first, sets the expiry timer again. */
 enum result
 note_propose(struct js_stream *s, enum log_note note)
 {
@@ -253,7 +253,8 @@ apply_config(struct replica *r, struct str text)
 	}
 	replica_fail(r, NULL);
 	replica_listen(r);
-	/* This sends the reply to the update, and counts the consumers again for retention. */
+	/* Queue the stream to be compared with its assignment.  That step replies to the client's
+	 * update request, and checks again whether all consumers exist here. */
 	replica_unsettle(r);
 	return (true);
 }
@@ -312,8 +313,9 @@ note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
 	buf_free(&text);
 }
 
-/* Finds the note among a snapshot's sources; empty if there is none.  Its last_seq must match,
- * because a nats-server may pass on the note of an older snapshot. */
+/* Returns the JSON that natsd adds to a stream's snapshot, disguised as one of the stream's
+ * sources; empty if there is none.  Its last_seq must equal the snapshot's, because a nats-server
+ * may copy that source from an older snapshot into its own. */
 struct str
 note_of_summary(const struct stream_summary *s)
 {

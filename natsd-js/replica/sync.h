@@ -10,7 +10,8 @@
 #include <stdbool.h>
 
 enum sync_stage {
-	/* The copy applies its log, and has not caught up since the start or the previous stage. */
+	/* The copy applies its Raft log, but has yet to work off the entries that were committed
+	 * while it was down or in another stage. */
 	SYNC_BACKLOG,
 	SYNC_LIVE,
 	/* The copy has all messages of a leader's snapshot, and removes those that the snapshot
@@ -45,16 +46,16 @@ enum sync_event {
 	SYNC_REOPENED, /* the Raft group was reopened or reset, so only stored progress remains */
 	SYNC_GOT_SNAPSHOT, /* a leader's snapshot has arrived, and the copy has all its messages */
 	SYNC_LACKS_MESSAGES, /* a snapshot or log entry shows that the copy lacks messages */
-	/* Damage has destroyed the record of removed messages, or a restart has interrupted the
-	 * fetching of the leader's message ids and removals. */
+	/* The copy does not know which messages are deleted: damage has destroyed its record of
+	 * them, or a restart came before it had applied the leader's list. */
 	SYNC_LACKS_REMOVALS,
 	SYNC_LACKS_ROOM, /* the disk is full, and the copy holds messages that the leader removed */
-	/* The copy has a differing digest or has lost messages, and the leader has all messages
-	 * from there on. */
+	/* From some sequence on, the copy differs from the leader's or has lost messages, and the
+	 * leader can supply all messages from that sequence on. */
 	SYNC_DIFFERS,
 	SYNC_UNREADABLE, /* the whole copy is unreadable, and the leader can replace it */
-	/* No leader can supply ids and removals: this copy has to lead, or its leader is a
-	 * nats-server. */
+	/* No leader can send this copy the deduplication ids and the deleted sequences: this copy
+	 * has to lead, or its leader is a nats-server. */
 	SYNC_NOBODY_TO_ASK,
 	SYNC_EVENTS
 };
@@ -75,8 +76,8 @@ struct sync_rules {
 	/* The copy has all messages and ids up to its position in the log, and needs no other
 	 * copy. */
 	bool complete;
-	/* The copy may differ from one that has applied the whole log.  This fact survives a
-	 * restart. */
+	/* The copy has yet to match its deduplication ids and deleted messages to the leader's
+	 * (reconcile.h).  This fact survives a restart. */
 	bool unreconciled;
 	enum candidacy candidacy;
 };

@@ -44,8 +44,8 @@ replica_set_aside(struct replica *r, const char *why)
 
 	log_error("JetStream " REPLICA_FMT " is set aside as an orphan, since its history is not its leader's: %s. "
 	    "Its data is kept; see docs/replication.md, Orphans", REPLICA_ARG(r), why);
-	/* Clear the mark of a restore, or the server that received the backup would adopt the copy
-	 * again. */
+	/* Forget that the stream was restored from a backup.  Otherwise, if this server received
+	 * the backup, it would take this copy for the restored stream and serve it again. */
 	if (a->applied != NULL)
 		a->applied->state = STR_NONE;
 	replica_set_tenure(r, TENURE_ENDING);
