@@ -31,7 +31,7 @@ put(struct mqtt_device *d, const void *data, size_t n)
 }
 
 static void
-starve(struct mqtt_device *d, const char *what)
+close_no_memory(struct mqtt_device *d, const char *what)
 {
 	conn_no_memory(mqtt_conn(d), REASON_WRITE_ERROR, what);
 }
@@ -153,7 +153,7 @@ const struct mqtt_env mqtt_bridge = {
 	.accept = mqtt_client_accept,
 	.pause = mqtt_client_pause,
 	.close = mqtt_client_close,
-	.starve = starve,
+	.starve = close_no_memory,
 	.user_name = mqtt_user_name,
 	.permits = mqtt_user_may,
 	.admits = mqtt_user_is_admitted,

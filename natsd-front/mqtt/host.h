@@ -16,7 +16,7 @@ struct mqtt_host {
 	/* this worker's share of the server-wide count of bytes queued for JetStream
 	 * (siblings.c) */
 	size_t queued_bytes_reported;
-	bool retaining;	    /* a retained message may be among its queued requests */
+	bool retaining;	    /* this worker may have a retained message queued for JetStream */
 	bool stopped;
 };
 

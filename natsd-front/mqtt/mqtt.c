@@ -12,7 +12,8 @@
 #include "natsd-front/mqtt/terms.h"
 #include "natsd-front/role/peer.h"
 
-/* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
+/* Delay from the start to the first search for stored MQTT sessions.  The search is repeated at
+ * doubling intervals, since an account's streams may become available only later. */
 #define DISCOVER_FIRST_MS 200
 /* the longest interval between two searches for stored sessions */
 #define DISCOVER_NS (300 * NS_PER_S)

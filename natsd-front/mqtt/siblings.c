@@ -227,8 +227,11 @@ mqtt_earlier_retained_are_sent(struct mqtt_broker *b, struct mono *since)
 		if (i != w->index && unsent != 0 && unsent <= since->ns)
 			return (false);
 	}
-	/* natsd-js orders the workers' requests by this number, so a new one puts our next requests
-	 * after the other workers' retained messages. */
+	/*
+	 * natsd-js handles the requests of different workers in the order of their stamps.  Take a
+	 * new stamp, so that this worker's next reads follow the retained messages that other
+	 * workers have sent.
+	 */
 	w->stamp = atomic_fetch_add(&sh->stamps, 1) + 1;
 	return (true);
 }

@@ -8,7 +8,8 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-/* a session with fewer filters is always saved whole, which costs no more than saving a change */
+/* A session with fewer topic filters than this is always saved whole, since it is so small that
+ * saving only a change would gain nothing. */
 #define FILTERS_MIN 16u
 #define SUBJECT_MAX (MQTT_SESSIONS_PREFIX_MAX + NAME_HASH_CHARS + 32)
 
@@ -68,7 +69,7 @@ mqtt_amend_purge(struct mqtt_session *s)
 	s->amendments = 0;
 }
 
-/* ---- loading; each call's `context` holds the session record ---- */
+/* ---- loading a session's stored changes; call->context holds the session's JSON ---- */
 
 /* Merges the JSON of a stored session, or of a separately stored change to it, into the lookup
  * tables record->indexes.  These then point into `text`.  Returns 0, or -1 without memory. */

@@ -34,9 +34,10 @@ tenant_free(struct mqtt_tenant *t)
 }
 
 /*
- * Subscribes to JetStream's replies to all saves of sessions, to notice a takeover by another
- * server.  A server without links does not, since each save would wake all its workers.  Returns 0,
- * or -1 without memory.
+ * Subscribes to the acknowledgements that JetStream sends when any server stores an MQTT session.
+ * They reveal that another server has taken a session over.  A server without links does not
+ * subscribe, since each stored session would needlessly wake all its workers.  Returns 0, or -1
+ * without memory.
  */
 static int
 watch_peer_saves(struct mqtt_tenant *t)
@@ -63,9 +64,9 @@ mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name
 		return (NULL);
 	}
 	/*
-	 * The account's stored sessions are scanned by worker 0, and by the first worker to use the
-	 * account, which is the one with has_doubt.  Worker 0 alone is not enough: it finds the
-	 * MQTT streams only if their subscriptions are visible on this server.
+	 * Two workers scan the account's stored sessions: worker 0, and the first worker to use the
+	 * account (mqtt_doubts_init() sets has_doubt only there).  Worker 0 alone is not enough: it
+	 * notices the MQTT streams only if this server sees interest in their subjects.
 	 */
 	t->reads_records = t->has_doubt || b->index == 0;
 	t->swept = !t->reads_records;
@@ -114,7 +115,8 @@ mqtt_broker_init(struct mqtt_broker *b)
 	b->outbox = b->inbox = b->unplaced = b->lines = b->headers = MQTT_BUF;
 	b->packet = b->properties = b->stamped = MQTT_BUF;
 	b->retry_at = b->now;
-	b->last_call = (uint64_t)b->wall_ns; /* start above the call ids of any earlier process */
+	/* Request ids start at the wall time, so that they exceed those of any earlier process. */
+	b->last_call = (uint64_t)b->wall_ns;
 	TAILQ_INIT(&b->calls_by_age);
 	(void)name_hash(str_of(b->options->server_name), b->node);
 	(void)snprintf(place, sizeof(place), "%s %u", b->node, b->index);
@@ -156,7 +158,8 @@ on_finished(const struct mqtt_call *call)
 		mqtt_sweep(call->tenant);
 }
 
-/* Subscribes to other servers' session saves, once a reload has added the first link. */
+/* In every account, starts to watch for other servers that store, and so take over, an MQTT
+ * session.  Needed when a reload gives this server its first link. */
 static void
 watch_all_peer_saves(struct mqtt_broker *b)
 {

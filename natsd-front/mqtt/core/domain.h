@@ -15,8 +15,9 @@ struct str mqtt_api_domain(const struct mqtt_tenant *);
 struct str mqtt_sessions_domain(const struct mqtt_tenant *);
 
 /*
- * mqtt_acks_domain - the domain that the MQTT streams name in their acknowledgements.  It is
- * mqtt_sessions_domain() until the reply to mqtt_ask_domain() shows that a mapping leads elsewhere.
+ * mqtt_acks_domain - the JetStream domain to expect in publish acknowledgements of the MQTT
+ * streams.  That is the configured domain until JetStream has named the real one
+ * (mqtt_ask_domain()); the two differ if a subject mapping redirects the requests.
  */
 struct str mqtt_acks_domain(const struct mqtt_tenant *);
 

@@ -12,9 +12,10 @@
 #define DOUBT (INT64_C(1) << 32)
 
 /*
- * Counts this worker as a user of the account.  The first one also notes a doubt: the stored
- * sessions are not loaded yet.  One addition does both, so that no worker sees the first without
- * the second.  Later workers take their doubt back.
+ * Counts this worker as a user of the account, in a counter that all workers share.  The first
+ * worker also adds DOUBT, which says that the stored sessions are not loaded yet.  One addition
+ * does both, so that the account never looks fully loaded in between.  A worker that turns out not
+ * to be the first subtracts DOUBT again.
  */
 int
 mqtt_doubts_init(struct mqtt_tenant *t)

@@ -64,8 +64,11 @@ enum mqtt_tally {
 
 struct mqtt_version { /* orders the retained messages of a topic */
 	uint64_t topic;	 /* a hash of the account and subject; never 0 */
-	/* Rises with each retained message on this server.  It also serves as the id of the request
-	 * that stores the message, so it exceeds the worker's earlier request ids. */
+	/*
+	 * Rises with each retained message on this server.  The number is also used as the id of
+	 * the JetStream request that stores the message, and is therefore chosen above all request
+	 * ids that the worker has used.
+	 */
 	uint64_t number;
 };
 
@@ -128,17 +131,19 @@ struct mqtt_env {
 	enum mqtt_outcome (*publish)(struct mqtt_broker *, struct account *, struct msg *, bool may_wait);
 
 	/*
-	 * What the brokers of this server, one per worker, share.
+	 * State that all workers share.  A broker is one worker's MQTT state.
 	 * tally - adds to a counter of the account, and returns its value, which begins at 0 and
-	 * never falls below.  -1: no memory, which only happens when adding to 0.
-	 * is_home - whether this broker is responsible for that client ID.
-	 * pass_review - has the responsible broker call mqtt_tenant_review_session().  Returns 0,
-	 * or -1 without memory.
+	 *     never falls below.  -1: no memory, which only happens when adding to 0.
+	 * is_home - whether the session of that client ID belongs on this worker.
+	 * pass_review - asks the session's worker to load the session and check its expiry.
+	 *     Returns 0, or -1 without memory.
 	 * retaining - numbers a retained message that is about to be queued for JetStream.
-	 * lock_contests - locks and returns the table of overwrite.c.  If that is empty and
-	 * `always` is false, returns NULL without locking.
-	 * earlier_retained_are_sent - true once new requests will reach JetStream after all retained
-	 * messages that any broker queued before *since.  Sets *since to now if it is 0.
+	 * lock_contests - locks and returns the table of topics whose retained messages wait to be
+	 *     sent to JetStream.  If the table is empty and `always` is false, returns NULL without
+	 *     locking.
+	 * earlier_retained_are_sent - true once new requests will reach JetStream after all
+	 *     retained messages that any broker queued before *since.  Sets *since to now if it is
+	 *     0.
 	 */
 	int64_t (*tally)(const struct mqtt_tenant *, uint64_t key, int64_t delta);
 	bool (*is_home)(const struct mqtt_broker *, struct str id);

@@ -77,7 +77,7 @@ fetch_next(struct mqtt_session *s, const struct mqtt_part *p)
 	    &(struct mqtt_call){ .done = on_fetched, .session = s });
 }
 
-/* ---- in batches; after any failure, the rest is fetched one by one ---- */
+/* ---- fetching retained messages in batches; after a failure, one by one again ---- */
 
 static void
 drop_consumer(struct mqtt_session *s)
@@ -183,8 +183,8 @@ mqtt_fetch_begin(struct mqtt_session *s)
 
 /*
  * Whether fetching retained messages must pause, because the client is closing or has much unsent
- * output.  The write deadline limits the wait for output, and so does a new connection that wants
- * the session (s->waiter).
+ * output.  Unsent output is ignored if a new connection (s->waiter) wants the session, since the
+ * takeover has to wait for the end of the fetch.
  */
 static bool
 waits_for_device(const struct mqtt_session *s)
@@ -225,7 +225,10 @@ mqtt_fetch_end(struct mqtt_session *s)
 {
 	if (s->fetch == NULL)
 		return;
-	if (s->calls == 0) /* calls are open only if the broker is being freed; then send nothing */
+	/*
+	 * The session has unanswered requests here only at shutdown, when nothing is sent any more.
+	 */
+	if (s->calls == 0)
 		drop_consumer(s);
 	id_table_free(&s->live);
 	s->tenant->fetches--;

@@ -276,8 +276,11 @@ mqtt_tenant_unpack(struct mqtt_tenant *t, enum image_type type, const void *fiel
 
 /* ---- devices: connected MQTT clients ---- */
 
-/* Restores the state of an MQTT client.  The output that it holds back while retained messages are
- * fetched may exceed max_pending, which a reload may have lowered. */
+/*
+ * Restores an MQTT client after a hand-over.  `deferred` is output that is held back until the
+ * client has its retained messages.  That buffer may have to be larger than max_pending, since a
+ * reload may have lowered the limit after the buffer was filled.
+ */
 static int
 on_device(struct mqtt_device *d, const struct image_mqtt_device *r, struct err *e)
 {
@@ -337,9 +340,9 @@ mqtt_device_claim(struct mqtt_device *d, struct mqtt_tenant *t, struct err *e)
 /* ---- the broker ---- */
 
 /*
- * Whether to send a request that the previous front had queued.  Nobody reads its reply, so of
- * JetStream's API only the listed changes are useful.  Without mqtt_isolation all pass, since a
- * client may have published them.
+ * Whether to send a request that the previous front had queued.  Nobody will read the reply, so
+ * JetStream API requests are dropped unless they make one of the listed changes.  With the option
+ * mqtt_isolation off, MQTT clients may publish API requests themselves, so nothing is dropped.
  */
 static bool
 is_worth_sending(const struct mqtt_tenant *t, struct str subject)
@@ -378,8 +381,11 @@ mqtt_broker_continue(struct mqtt_broker *b)
 			SLIST_REMOVE_HEAD(&t->inherited, inherited);
 			mqtt_session_continue(s);
 		}
-		/* the domain is needed to recognise another server's save of a session, which may
-		 * come before any acknowledgement of our own */
+		/*
+		 * Another server's takeover of a session shows in a publish acknowledgement, which
+		 * counts only if it names the JetStream domain of our MQTT streams.  A takeover may
+		 * come at any time, so ask for that domain's name now.
+		 */
 		if (mqtt_has_peers(t) && mqtt_api_domain(t).n > 0)
 			mqtt_ask_domain(t);
 		mqtt_sweep(t);

@@ -177,7 +177,8 @@ on_retained_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 		move_retained(THEN(call, NULL, seq), r);
 }
 
-/* Deletes the message that was just dealt with, and loads the next. */
+/* One step in converting retained messages from nats-server's old format: deletes the old message
+ * at sequence call->tag (0: none), and requests the next one. */
 static void
 move_retained(const struct mqtt_call *call, const struct mqtt_reply *r)
 {

@@ -16,7 +16,8 @@
 	(&(struct mqtt_call){ .done = (step), .context = (call)->context, .tag = (number), \
 	    .seq = (call)->seq, .background = true })
 
-/* indexed by call->seq while their consumers are listed */
+/* The streams that are searched for unused consumers.  In a request for consumer names, call->seq
+ * is an index into this array. */
 static const char *const streams[] = { MQTT_MESSAGES, MQTT_RELEASES };
 
 struct suspect {

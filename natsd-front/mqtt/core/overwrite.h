@@ -1,12 +1,12 @@
 /*
  * overwrite - keeps a retained message that had to wait for JetStream from replacing a newer one.
  *
- * Messages that are sent at once arrive in order.  But each worker's broker retries the others on
- * its own timer, so the brokers coordinate on every topic that has a waiting message.
+ * Messages that are sent at once arrive in order.  But each worker retries its waiting messages on
+ * its own timer, so the workers coordinate on every topic that has a waiting message.
  *
  * If a newer message is already stored, the waiting one counts as done, since the stream would not
- * keep it.  If a newer message or one of another broker is sent and unanswered, it waits for that
- * reply, since the two could reach JetStream in either order.
+ * keep it.  While a newer message, or one from another worker, is sent and unanswered, the waiting
+ * one is not sent, since the two could reach JetStream in either order.
  */
 #ifndef FRONT_MQTT_CORE_OVERWRITE_H
 #define FRONT_MQTT_CORE_OVERWRITE_H
@@ -15,8 +15,8 @@
 
 enum mqtt_turn { MQTT_TURN_SEND, MQTT_TURN_WAIT, MQTT_TURN_REPLACED };
 
-/* The ordering state of one request.  Zeroed, the request is no retained message and never
- * waits. */
+/* Keeps a request that stores a retained message in order with other requests for the same topic.
+ * All zero for any other kind of request. */
 struct mqtt_overwrite {
 	struct mqtt_version version;
 	/* shared by the pending messages of its topic; NULL: this one is not being ordered */

@@ -26,15 +26,16 @@
 #define STAGED_SUBJECT STR("Nmqtt-Subject")
 
 struct mqtt_ack {
-	/* sequence of the QoS 2 copy in MQTT_STAGED, to delete once the message is stored; 0:
-	 * none */
+	/* A QoS 2 message awaits its PUBREL in the stream MQTT_STAGED.  This is its sequence there,
+	 * for deleting that copy once the message is published; 0: none. */
 	uint64_t staged_seq;
-	/* JetStream's reply with the QoS 2 message, kept until earlier PUBRELs are handled */
+	/* After a PUBREL: the QoS 2 message as loaded from JetStream.  It waits here until the
+	 * messages of the client's earlier PUBRELs are published. */
 	struct mqtt_context *loaded;
 	uint16_t id;
 	uint8_t type; /* packet type to send; 0: none, for a retained message of QoS 0 */
 	uint8_t code;
-	uint8_t calls; /* JetStream requests that must finish before it is sent */
+	uint8_t calls; /* JetStream requests that must finish before this acknowledgement is sent */
 	bool loading;
 	/* this is a PUBREC, and the client's PUBREL has arrived before it was sent */
 	bool overtaken;
@@ -47,7 +48,7 @@ struct passage {
 	struct mqtt_device *device; /* the publisher; NULL for a Will */
 	uint32_t ack;		    /* position of its acknowledgement in device->acks */
 	uint64_t staged_seq;	    /* QoS 2 after PUBREL: its sequence in MQTT_STAGED; else 0 */
-	/* this copy goes to the stream, and not directly to subscribers */
+	/* the message is being prepared for the stream $MQTT_msgs, not for direct delivery */
 	bool stored;
 	struct mqtt_message m;
 };
@@ -145,8 +146,11 @@ call_for(const struct passage *r, void (*done)(const struct mqtt_call *, const s
 	return (call);
 }
 
-/* Ends a call from call_for(), and sends the acknowledgements that are now due.  After an error a
- * client that expects one is disconnected, so that it sends the packet again. */
+/*
+ * Ends a JetStream request on which a PUBACK, PUBREC or PUBCOMP may wait, and sends those that are
+ * now due.  After an error, a client that awaits an acknowledgement is disconnected, so that it
+ * sends its packet again.
+ */
 static void
 settle(const struct mqtt_call *call, const char *error)
 {
@@ -186,9 +190,10 @@ on_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 /* ---- routing ---- */
 
 /*
- * Whether the RETAIN flag goes into the message's header.  Subscribers need it for Retain As
- * Published, and while they fetch retained messages (backlog.h).  It is left out, as nats-server
- * always does, only if the message is delivered at once and there can be no such subscriber.
+ * Whether to record the RETAIN flag in the message's NATS header.  A subscriber needs the flag if
+ * it has asked for Retain As Published, or is fetching retained messages and must not get this one
+ * twice.  The flag is left out, as in nats-server, only if the message is delivered at once and no
+ * such subscriber can exist.
  */
 static bool
 keeps_retain_flag(const struct passage *r)
@@ -224,9 +229,9 @@ headers_of(const struct passage *r, struct str name, struct str value)
 }
 
 /*
- * An empty message has replaced the retained one, and is now deleted too.  The domain is checked
- * because, across a leaf connection, another domain's stream may answer first with its own
- * sequence.
+ * A client clears a topic's retained message by publishing an empty one.  Once JetStream has stored
+ * the empty message, this deletes it by its sequence.  A reply from another JetStream domain,
+ * across a leaf connection, deletes nothing, since its sequence belongs to another stream.
  */
 static void
 on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
@@ -275,8 +280,11 @@ headers_with_id(const struct passage *r)
 	return (headers_of(r, STR("Nats-Msg-Id"), str_of(id)));
 }
 
-/* Extends the result of headers_of() with the domain that is chosen for each matching shared
- * subscription (share.h). */
+/*
+ * Adds a line to the headers in broker->headers for each shared subscription that matches the
+ * message.  The line names the one JetStream domain that is to deliver the message to that group.
+ * STR_NONE: no memory.
+ */
 static struct str
 headers_with_shares(const struct passage *r)
 {
@@ -297,7 +305,8 @@ store(struct passage r)
 
 	r.stored = true;
 	call.seq = r.staged_seq;
-	/* QoS 1 allows duplicates, and a QoS 2 message after PUBREL has a Nats-Msg-Id */
+	/* Sending the message twice is harmless in two cases: QoS 1 allows duplicates, and a QoS 2
+	 * message after PUBREL has a Nats-Msg-Id, by which the stream drops them. */
 	call.resendable = r.staged_seq != 0 || MQTT_QOS(r.m.flags) == 1;
 	headers = r.staged_seq != 0 ? headers_with_id(&r) : headers_of(&r, STR_NONE, STR_NONE);
 	if (headers.p != NULL && mqtt_has_peers(r.tenant))
@@ -361,8 +370,11 @@ is_permitted(const struct passage *r, struct mqtt_device *d)
 
 /* ---- QoS 2 ---- */
 
-/* The end of the subject under which a QoS 2 message awaits its PUBREL.  It overwrites
- * broker->reply, which is safe because the reply subject is made again at PUBREL. */
+/*
+ * Returns "<client>.<packet id>", the end of the subject under which a QoS 2 message is stored
+ * until its PUBREL.  The text overwrites the message's reply subject in broker->reply; that subject
+ * is not needed before PUBREL, which rebuilds it from the headers.
+ */
 static struct str
 staged_name(const struct mqtt_session *s, uint16_t id)
 {
@@ -570,9 +582,9 @@ size_of(const struct mqtt_message *m)
 
 /*
  * Checks a client's message, and routes it or, for QoS 2, stores it until PUBREL.  Returns 0, or -1
- * without memory.  Permissions for QoS 2 are checked at PUBREL.  MQTT 5.0 can refuse only in
- * PUBREC, so it is checked here too, except for a response: two checks would count it twice against
- * allow_responses.
+ * without memory.  Permissions for QoS 2 are checked at PUBREL.  For an MQTT 5.0 client they are
+ * also checked here, since only PUBREC can report a refusal.  A response to a request skips this
+ * early check, since each check counts against allow_responses.
  */
 static int
 publish(struct passage *r, uint16_t id)
@@ -682,8 +694,8 @@ export_headers(struct str headers, struct str reply, struct buf *out)
 	for (size_t at = 0; header_next(headers, &at, &name, &value);) {
 		if (!str_eq(name, STR("Nmqtt-Response")) && !str_eq(name, STR("Nmqtt-Client")))
 			rc |= mqtt_header_add(out, name, value);
-		/* Added early: an encoded property may hold another response topic, and the first
-		 * one wins. */
+		/* Put the new response topic before the other properties.  The publisher's own
+		 * response topic may be encoded among them, and only the first one is used. */
 		if (str_eq(name, STR("Nmqtt-Pub")) && reply.n > 0)
 			rc |= add_response_topic(out, reply);
 	}

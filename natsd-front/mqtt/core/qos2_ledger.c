@@ -98,8 +98,11 @@ mqtt_ledger_suspend(struct mqtt_session *s)
 
 /* ---- reading ---- */
 
-/* Restores the QoS 2 deliveries from the stored text, unless its token is outdated.  Returns 0, or
- * -1 without memory. */
+/*
+ * Restores a session's unfinished QoS 2 deliveries from their stored list.  The list begins with a
+ * number that the stored session has too; if the two differ, the list is outdated and ignored.
+ * Returns 0, or -1 without memory.
+ */
 static int
 restore(struct mqtt_session *s, struct str text)
 {

@@ -1,5 +1,5 @@
-/* In this file, call->context holds the consumer's info, and call->tag is the number of lookups
- * that are still allowed. */
+/* In this file, call->context holds a CONSUMER.INFO reply, and call->tag says how many more times
+ * the stream may be searched for that consumer's next message. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/device.h"

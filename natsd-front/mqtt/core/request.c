@@ -14,7 +14,7 @@
 
 #define TIMEOUT_NS (5 * NS_PER_S)
 #define RETRY_MS 50	/* wait before retrying a request that reached no subscriber */
-#define SILENCE_MS 1000 /* wait for a reply before a repeatable call is sent again */
+#define SILENCE_MS 1000 /* wait for a reply before an idempotent request is sent again */
 #define DELAY_MS 250
 #define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<number>.<time>.<pending> */
 #define REPLY_MAX 64
@@ -242,7 +242,7 @@ is_foreign_ack(struct mqtt_tenant *t, struct str text)
 	return (!str_eq(domain, mqtt_acks_domain(t)) && mqtt_domain_is_certain(t));
 }
 
-/* Notes the domain that JetStream names; after an error t->domain stays as it was. */
+/* Notes from a STREAM.INFO reply which JetStream domain holds the MQTT streams. */
 static void
 on_domain(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -269,7 +269,8 @@ mqtt_ask_domain(struct mqtt_tenant *t)
 		t->domain_state = MQTT_DOMAIN_ASKED;
 }
 
-/* Keeps an acknowledgement from an unexpected domain until JetStream has named its domain. */
+/* Keeps a publish acknowledgement from an unexpected JetStream domain, and asks JetStream which
+ * domain really holds the MQTT streams.  The answer decides whether it counts. */
 static void
 set_aside(struct mqtt_tenant *t, uint64_t id, struct str text)
 {
@@ -432,8 +433,8 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
 }
 
-/* Numbers a retained message, and makes that number the next call's id.  It is then part of the
- * reply subject, from which the next front reads it after a hand-over. */
+/* Gives a retained message its ordering number, and makes that the next request's id.  The id is in
+ * the reply subject, where the next front finds the number after a hand-over. */
 static struct mqtt_overwrite
 new_version(struct mqtt_tenant *t, const struct mqtt_request *r)
 {
@@ -473,9 +474,10 @@ inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str 
 }
 
 /*
- * Queues a request that the previous front had not sent.  Its reply subject gets a new request id,
- * and keeps the rest, by which other servers recognise the save of a session.  No reply is awaited
- * for a $JS.ACK, since the delivery that it belongs to repeats it.
+ * Queues a request that the previous front had not sent.  Only the request id at the end of the
+ * reply subject is replaced, since other servers read from the rest which session is being stored.
+ * A $JS.ACK is sent without awaiting a reply, since the restored delivery repeats the
+ * acknowledgement if necessary.
  */
 void
 mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r, bool is_retained)
@@ -514,8 +516,8 @@ mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, struct 
 	call.repeatable = strcmp(operation, MQTT_PURGE) != 0 && call.take == NULL;
 	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
 	    domain.n > 0 ? "." : "", operation);
-	/* If the body could not be built, the call just times out: a purge without its filter would
-	 * remove everything. */
+	/* If memory ran out while the body was built, send nothing and let the request time out.
+	 * An incomplete body is dangerous: a purge without its filter removes all messages. */
 	if (body.n > 0 && !t->broker->scratch.failed)
 		mqtt_send(t, &(struct mqtt_request){ .prefix = str_of(prefix), .subject = str_of(name),
 		    .payload = body }, &call);
@@ -594,8 +596,8 @@ attempt_call(struct mqtt_call *call, const uint8_t *record)
 	return (outcome);
 }
 
-/* Sends the request, and keeps a copy if it may need a retry.  Like the next two functions, it
- * returns false if the queue has to wait for natsd-js. */
+/* Sends the request, and keeps a copy if it may need a retry.  Returns false if natsd-js cannot
+ * take the request now, so that later requests must wait too. */
 static bool
 send_and_keep(struct mqtt_call *call, const uint8_t *record)
 {
@@ -605,8 +607,8 @@ send_and_keep(struct mqtt_call *call, const uint8_t *record)
 		return (true);
 	if ((outcome = attempt_call(call, record)) == MQTT_SENT && call->resendable) {
 		mqtt_resend_note(call->tenant->broker, &call->sent, record, record_size(record));
-		/* Only QoS 1 messages (seq is 0) are resent to restore their order; the stream
-		 * would drop a second copy of a QoS 2 message. */
+		/* Track the order of QoS 1 messages (seq is 0), to resend any stored too early.
+		 * QoS 2 cannot be reordered so: the stream drops a second copy. */
 		if (call->seq == 0)
 			mqtt_resend_rank(mqtt_call_device(call), &call->sent);
 	}

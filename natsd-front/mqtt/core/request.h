@@ -16,7 +16,8 @@
 #include "natsd-front/mqtt/core/resend.h"
 
 #define MQTT_REPLIES "$MQTT.JSA."
-#define MQTT_PURGE "STREAM.PURGE." /* the one operation of mqtt_api that is not repeated */
+/* mqtt_api() never resends a purge, since a second one could remove newer messages. */
+#define MQTT_PURGE "STREAM.PURGE."
 
 enum mqtt_js_error {
 	MQTT_JS_NO_LEADER = 10008,
@@ -55,14 +56,17 @@ struct mqtt_call {
 	/* a successful reply need not be parsed as JSON, since `done` does not read it */
 	bool unparsed;
 	bool confirms;	 /* an empty reply means success */
-	bool saves;	 /* the request saves `session`; other servers learn that from the reply */
-	bool repeatable; /* it does no harm if executed twice; mqtt_api sets this */
+	/* The request stores `session` in JetStream.  Its reply subject then names the session, so
+	 * that other servers notice the takeover. */
+	bool saves;
+	bool repeatable; /* the request is idempotent; mqtt_api() sets this */
 	/* a publish to $MQTT_msgs that may be sent again after a change of leader (resend.h) */
 	bool resendable;
 	bool delayed;	 /* on a server with links, the request is sent only after DELAY_MS */
-	bool brief;	 /* for mqtt_wait: end at the next round of retries, within 50 ms */
-	bool background; /* a shutdown does not wait for it */
-	bool resumable; /* a hand-over does not wait for it; the next front repeats it if needed */
+	bool brief;	 /* makes mqtt_wait() end within 50 ms, not after js_api_timeout */
+	bool background; /* a shutdown does not wait for the reply */
+	/* a hand-over does not wait for the reply; the next front repeats the request if needed */
+	bool resumable;
 
 	struct mqtt_tenant *tenant;
 	uint64_t id;
@@ -87,18 +91,15 @@ void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct m
  * replaces it before it is sent, the call succeeds with an empty reply. */
 void mqtt_send_retained(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
-/*
- * mqtt_send_inherited - queues a request that the previous front had not sent yet.  If it expected
- * a reply, it gets a call without a callback, so that it is still retried until the stream has a
- * leader.
- */
+/* mqtt_send_inherited - queues a request that the previous front had not sent yet.  A request that
+ * expected a reply is still retried while its stream has no leader, but the reply is discarded. */
 void mqtt_send_inherited(struct mqtt_tenant *, const struct mqtt_request *, bool is_retained);
 
 /* mqtt_post - queues a message that expects no reply, in any account. */
 void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request *);
 
-/* mqtt_wake - makes the session take its next step when replies are next handled.  It may be called
- * inside a delivery. */
+/* mqtt_wake - has the session's state machine run when this worker next handles JetStream's
+ * replies.  Nothing runs at once, so this is safe while a message is being delivered. */
 void mqtt_wake(struct mqtt_session *);
 
 /* mqtt_wait - a timer: a call without a request, which ends after js_api_timeout, or sooner if

@@ -29,7 +29,8 @@ enum mqtt_resend_step {
 	MQTT_RESEND_NOW,
 };
 
-/* mqtt_resend_note - the request has just been sent.  Keeps a copy, unless the broker has too many. */
+/* mqtt_resend_note - keeps a copy of a publish that was just sent, in case the stream's leader
+ * changes.  No copy is kept if this worker's copies would exceed their memory limit. */
 void mqtt_resend_note(struct mqtt_broker *, struct mqtt_sent *, const uint8_t *record, size_t size);
 void mqtt_resend_forget(struct mqtt_broker *, struct mqtt_sent *);
 

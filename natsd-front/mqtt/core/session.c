@@ -29,7 +29,8 @@
 #define REVIEW_MS 1000 /* wait after a failure before a session that must expire is loaded again */
 #define EVICTIONS_MAX 4
 
-/* NULL: no memory.  The lookup is by hash, so the result may belong to another client ID. */
+/* Finds or creates the session of a client ID; NULL: no memory.  The lookup is by hash, so the
+ * result may belong to another client ID. */
 static struct mqtt_session *
 find_or_make(struct mqtt_tenant *t, const char *id)
 {
@@ -145,10 +146,10 @@ set_timer(struct mqtt_session *s)
 }
 
 /*
- * Called after saving a session whose Will is due; returns true if it has published the Will.
- * Several servers may find the Will due, and only the one whose save replaces the stored session
- * publishes it.  So it comes once, and before the next connection's messages.  If the save has
- * failed it is published too, since two Wills are better than none.
+ * Publishes or drops a due Will after an attempt to rewrite the stored session; returns true if it
+ * was published.  Several servers may find the Will due.  Each tries to rewrite the session,
+ * JetStream accepts only the first, and only that server publishes.  After an error the Will is
+ * published too, since two Wills are better than none.
  */
 static bool
 settle_will(struct mqtt_session *s)
@@ -202,7 +203,8 @@ erase(struct mqtt_session *s)
 	s->seq = 0;
 }
 
-/* True during a hand-over if no other event waits, so that the next front can finish the work. */
+/* Whether the session's remaining work may be left to the next front: a hand-over has begun, and no
+ * CONNECT, operator's request or takeover by another server waits to be handled. */
 static bool
 may_leave_work(const struct mqtt_session *s)
 {
@@ -218,7 +220,11 @@ step_idle(struct mqtt_session *s)
 	if (s->seq != 0 && !is_expired(s) && mqtt_owner_is_gone(s->tenant, s->owner, s->issued))
 		expire_now(s, "its user was removed or revoked");
 	if (is_will_due(s) && must_claim_will(s)) {
-		/* the reply to the save might come only after the hand-over */
+		/*
+		 * Before the Will is published, the session must be written to JetStream, so that
+		 * no other server publishes it too.  A hand-over has begun and might not see the
+		 * reply to that write, so leave the Will to the next front.
+		 */
 		if (may_leave_work(s)) {
 			set_timer(s);
 			return (MQTT_SETTLED);
@@ -295,7 +301,8 @@ step_failed(struct mqtt_session *s)
 	if (s->device != NULL)
 		detach(s);
 	if (s->save_conflicted && s->will_stored && mqtt_has_peers(s->tenant))
-		mqtt_will_end(s, false); /* the server that saved first publishes the Will */
+		/* Another server has rewritten the stored session, and handles the Will. */
+		mqtt_will_end(s, false);
 	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
 		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, REVIEW_MS));
 	end_eviction(s, MQTT_EVICTION_FAILED);
@@ -309,8 +316,11 @@ step_failed(struct mqtt_session *s)
 
 /* ---- eviction: an operator ends a session ---- */
 
-/* Saves the session as expired before it is erased.  That disconnects its client on another server,
- * and lets the scan of stored sessions finish the job after a crash. */
+/*
+ * Ends a session at an operator's request, by first storing it as expired.  Another server that has
+ * the client connected sees that write, and disconnects the client.  If this process dies before it
+ * has erased the session, the next scan of stored sessions erases it.
+ */
 static enum mqtt_state
 step_evict_record(struct mqtt_session *s)
 {
@@ -360,8 +370,8 @@ step_save_backlog(struct mqtt_session *s)
 	return (MQTT_SAVING_BACKLOG);
 }
 
-/* Fetches retained messages.  The progress is saved later (backlog_due), so that the client need
- * not wait for that. */
+/* Takes one step in fetching a client's retained messages.  After the last step the client resumes
+ * at once; backlog_due has the stored session updated afterwards. */
 static enum mqtt_state
 step_fetch(struct mqtt_session *s)
 {

@@ -28,7 +28,8 @@ struct entry { /* the undelivered retained messages of one subscription */
 	struct buf sent; /* JSON: [sequence,packet id,QoS] of each unacknowledged one */
 };
 
-/* Finds or adds the part's entry.  NULL: no memory, and the scratch arena is marked as failed. */
+/* Finds or adds the entry for subscription `p`.  NULL: no memory, and the scratch arena is marked
+ * as failed. */
 static struct entry *
 entry_of(struct name_list *entries, const struct mqtt_part *p)
 {
@@ -242,7 +243,11 @@ encode(struct mqtt_session *s)
 	return (mqtt_object_end(s->tenant));
 }
 
-/* Another server changed the record first.  A CONNECT starts over. */
+/*
+ * Handles JetStream's refusal to store a session that another server has changed meanwhile.  A
+ * CONNECT in progress loads the session again, up to CONFLICTS_MAX times; an accepted client is
+ * disconnected.
+ */
 static void
 note_conflict(struct mqtt_session *s, const char *why)
 {

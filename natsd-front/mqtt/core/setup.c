@@ -44,7 +44,9 @@ replicas_for(const struct mqtt_tenant *t)
 		return (1);
 	for (struct str rest = str_of(o->cluster_routes); rest.n > 0; urls++)
 		(void)str_cut(&rest, '\n');
-	if (urls > 1) /* the URLs are the better guess, since some servers may have no JetStream */
+	/* Prefer the number of route URLs, since the cluster's size also counts servers without
+	 * JetStream. */
+	if (urls > 1)
 		servers = urls;
 	return (servers < REPLICAS_MAX ? servers : REPLICAS_MAX);
 }
@@ -106,7 +108,7 @@ on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 void
 mqtt_streams_ensure(struct mqtt_session *s)
 {
-	/* the streams may be in another domain by now */
+	/* Have JetStream asked again which domain holds the MQTT streams; that may have changed. */
 	if (s->tenant->domain_state == MQTT_DOMAIN_KNOWN)
 		s->tenant->domain_state = MQTT_DOMAIN_ASSUMED;
 	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)

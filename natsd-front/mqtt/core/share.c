@@ -18,8 +18,8 @@
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
 /*
  * A shared subscription's consumer is deleted only once all stored sessions are loaded, since they
- * may be members.  This is the most waits of 50 ms for that; afterwards the search for unused
- * consumers (orphan_consumers.h) has to find it.
+ * may be members.  The deletion waits for that in steps of 50 ms, at most this many.  Afterwards
+ * the consumer is left to the hourly search for unused consumers.
  */
 #define DOUBT_WAITS 1200u
 /* The workers share a counter for each shared subscription.  Its low 32 bits count the members, and
@@ -187,9 +187,10 @@ recheck_group_later(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t
 }
 
 /*
- * Adds delta to the group's counter, and tells whether the group has members.  Zero proves nothing
- * while sessions may be missing from memory (doubt.h).  Other workers may load or drop a session
- * meanwhile, so that is checked both before and after the counter.
+ * Adds delta to a shared subscription's count of members, and tells whether any is left.  Only
+ * sessions in memory are counted, so a count of 0 gives GROUP_IN_DOUBT while some stored sessions
+ * may not be loaded.  Other workers load and drop sessions concurrently, so mqtt_has_doubts() is
+ * asked both before and after the count is read.
  */
 static enum standing
 count_members(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
@@ -201,8 +202,11 @@ count_members(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
 	return (had_doubts || mqtt_has_doubts(t) ? GROUP_IN_DOUBT : GROUP_EMPTY);
 }
 
-/* Deletes the consumer if the stream lists no member.  The count in memory is checked too, since a
- * member that joined before the server had links is not listed. */
+/*
+ * Deletes a shared subscription's consumer if the reply shows that no server has registered a
+ * member in JetStream.  This server's own count of members must be 0 too, since a member that
+ * joined before the server had links was not registered.
+ */
 static void
 on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -244,8 +248,8 @@ on_deletion_over(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 /*
  * On a server without links: adds delta to a shared subscription's count of members, and deletes
- * its consumer if none is left.  The same addition marks a deletion as running, so that a member
- * who joins later knows of it.
+ * its consumer if none is left.  DELETION is added to the count in the same step; a member that
+ * joins during the deletion sees it, and creates the consumer again.
  */
 static enum standing
 delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consumer, int64_t delta)
@@ -263,8 +267,8 @@ delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consu
 
 /*
  * After a wait for stored sessions to load, checks again whether a shared subscription is empty and
- * its consumer can be deleted.  A temporary member is added first, so that the counter exists and
- * delete_if_empty() needs no memory for it.
+ * its consumer can be deleted.  A member count of 0 has no memory allocated, and delete_if_empty()
+ * cannot handle a failed allocation, so the count is raised by 1 beforehand.
  */
 static void
 on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
@@ -394,8 +398,11 @@ renewal_ns(const struct mqtt_part *p)
 	return (p->consumer.ack_wait_ns / 3);
 }
 
-/* Sets the timer that tells JetStream that a shared subscription's deliveries are still in
- * progress.  It waits at most a second, since it also saves the progress of retained messages. */
+/*
+ * Sets the timer that tells JetStream that a shared subscription's deliveries are still in
+ * progress.  The delay is at most a second, since the same timer also has the session store which
+ * retained messages are delivered.
+ */
 void
 mqtt_share_await_renewal(const struct mqtt_part *p)
 {

@@ -53,7 +53,8 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	const struct options *options;
 	size_t max_pending;
 	size_t queued_elsewhere; /* sum of mqtt_queued_bytes() of the other workers */
-	bool has_peers; /* other servers may hold the streams, or use them too */
+	/* the server has links, so other servers may hold or use the MQTT streams */
+	bool has_peers;
 	bool stopping;
 	bool retiring; /* a hand-over has begun: no new work is started (broker_pack.h) */
 
@@ -74,14 +75,17 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	 * said which domain holds the MQTT streams */
 	struct buf unplaced;
 	bool has_new_domain;
-	struct arena scratch; /* with the next two: temporary memory for JSON (document.h) */
+	/* `scratch`, `object` and `writer` are temporary memory for JSON (document.h). */
+	struct arena scratch;
 	struct buf object;
 	struct json_out writer;
 	struct id_table calls;
 	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
-	/* Requests up to this id are already registered as delayed, which keeps a retained message
-	 * among them from replacing a newer one (overwrite.h). */
+	/*
+	 * The id of the last request passed to mqtt_overwrite_note_waiting().  That function sees
+	 * each delayed request once, to keep a delayed retained message from replacing a newer one.
+	 */
 	uint64_t last_waiting;
 	/* id of the last call of mqtt_broker_probe(), which tests before a hand-over whether
 	 * JetStream answers */
@@ -121,9 +125,12 @@ struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	/* sessions from the previous front that are not resumed yet, the latest first */
 	SLIST_HEAD(, mqtt_session) inherited;
 	struct mqtt_inbox replies;
-	struct mqtt_inbox saves; /* receives JetStream's replies to all servers' session saves */
+	/* receives JetStream's acknowledgement whenever a server stores a session, to notice
+	 * takeovers */
+	struct mqtt_inbox saves;
 
-	/* request.c: the domain that JetStream names for the streams; NULL: as configured */
+	/* the JetStream domain of the MQTT streams, as STREAM.INFO has reported it; NULL: the
+	 * configured domain is assumed */
 	char *domain;
 	enum mqtt_domain_state domain_state;
 
@@ -143,7 +150,9 @@ struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	/* stored sessions may be missing from memory until this worker has scanned them all
 	 * (doubt.h) */
 	bool has_doubt;
-	/* a CONNECT has found the streams, so the stored sessions can be scanned */
+	/*
+	 * a CONNECT has verified that the MQTT streams exist, so the stored sessions can be scanned
+	 */
 	bool sweep_due;
 	/* this worker scans the account's stored sessions, for the other workers too */
 	bool reads_records;
@@ -183,7 +192,8 @@ struct mqtt_device MEMBERS(
 	/* the topic of each of the MQTT_ALIASES topic aliases; NULL until one is used */
 	KEPT(char **aliases, mqtt_alias)
 
-	/* counts of its QoS 1 messages: sent to $MQTT_msgs, and answered in order (resend.c) */
+	/* How many of the client's QoS 1 messages were sent to the stream $MQTT_msgs, and how many
+	 * of those JetStream has answered.  Used to notice messages stored out of order. */
 	TRANSIENT(uint64_t stores_sent, stores_settled)
 	TRANSIENT(struct mono resent_at)
 
@@ -244,7 +254,8 @@ struct mqtt_part MEMBERS(
 	/* receives a shared subscription's messages that first reached a member without permission
 	 * for them, on another worker or server (relay.h) */
 	DERIVED(struct mqtt_inbox relay)
-	/* other servers were told of this member since it last subscribed */
+	/* this member of a shared subscription was announced to other servers since it last
+	 * subscribed */
 	TRANSIENT(bool announced)
 );
 
@@ -268,13 +279,13 @@ struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
 	KEPT(struct mqtt_flights *queue, mqtt_flight.queue)
 	/* the subscription whose consumer would redeliver the message; NULL: none */
 	KEPT(struct mqtt_part *part, mqtt_flight.filter)
-	/* the subscription that gets it as a retained message; NULL: none, or no longer */
+	/* if the message is sent as a retained one, the subscription that it is for; else NULL */
 	KEPT(struct mqtt_part *retained_for, mqtt_flight.is_retained)
 	KEPT(uint64_t seq, mqtt_flight.seq)
 	/* the subject that acknowledges the message to JetStream; NULL: no longer needed */
 	KEPT(char *ack_subject, mqtt_flight.ack_subject)
-	/* the subject that acknowledges the PUBREL stored in JetStream; NULL: that has not
-	 * arrived */
+	/* QoS 2: a pending PUBREL is kept as a JetStream message.  This subject acknowledges that
+	 * message; NULL: JetStream has not delivered it yet. */
 	KEPT(char *release_subject, mqtt_flight.release_subject)
 	/* a copy of the PUBLISH while it waits to be sent, if memory allows */
 	KEPT(struct mqtt_encoded packet, mqtt_flight.packet)
@@ -285,8 +296,8 @@ struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
 	/* in a shared subscription: when the message's ack_wait last began */
 	KEPT(struct mono renewed, mqtt_flight.renewed)
 	KEPT(int64_t expires_ms, mqtt_flight.expires_ms)
-	/* QoS 2: the first version of the session's stored list of packet identifiers that includes
-	 * this delivery's; 0: none does */
+	/* A session stores the packet identifiers of its QoS 2 deliveries in JetStream, and numbers
+	 * these writes.  This is the first write that includes this delivery; 0: none does. */
 	KEPT(uint64_t listed, mqtt_flight.is_listed)
 	KEPT(uint16_t id, mqtt_flight.id) /* the packet identifier; 0: none yet */
 	KEPT(uint8_t qos, mqtt_flight.qos)
@@ -333,8 +344,8 @@ enum mqtt_state {
 	MQTT_FETCHING,
 	MQTT_SAVING_BACKLOG,
 
-	/* this state and the next have no client: saving the session for the right to publish its
-	 * Will, and erasing it for an operator */
+	/* CLAIMING_WILL: the stored session is being rewritten, which decides which server
+	 * publishes its Will.  EVICTING: the session is being ended at an operator's request. */
 	MQTT_CLAIMING_WILL,
 	MQTT_EVICTING,
 };
@@ -357,22 +368,31 @@ struct mqtt_session MEMBERS(
 	/* Pending events, which are handled once the session's open requests are answered. */
 	/* a step has failed: the session's data in memory is dropped, and must be loaded again */
 	TRANSIENT(bool failed)
-	TRANSIENT(bool save_conflicted) /* another server saved the record before this one did */
+	/* JetStream refused to store the session, since another server had changed it */
+	TRANSIENT(bool save_conflicted)
 	/* the stored session must be loaded and checked for expiry, because its timer fired without
 	 * a client or a scan found it */
 	TRANSIENT(bool review_due)
-	/* check the Will and expiry: the client has left, or the record was loaded */
+	/* check whether the Will is due or the session has expired; set when the client has left,
+	 * or the session was loaded without a client */
 	TRANSIENT(bool due)
 	TRANSIENT(bool backlog_due)
 	/* an operator's request to end the session, for env->evicted; NULL: none */
 	TRANSIENT(void *eviction)
-	/* stream sequence of the last record that another server was seen to save */
+	/* stream sequence at which another server was last seen to store this session; above `seq`,
+	 * that server has taken it over */
 	TRANSIENT(uint64_t peer_seq)
 
-	/* Unfinished requests to load this stored session (mqtt_session_review()).  Each also
-	 * counts as a reason why the account's sessions may not all be in memory (doubt.h). */
+	/*
+	 * The number of unfinished requests to load this session from JetStream.  Each is also in
+	 * the account's count of sessions that may be missing from memory (doubt.h), and is
+	 * subtracted there when the load ends.
+	 */
 	TRANSIENT(uint32_t doubts)
-	TRANSIENT(uint8_t conflicts) /* times in this CONNECT that another server saved first */
+	/*
+	 * how often this CONNECT has started over because another server changed the stored session
+	 */
+	TRANSIENT(uint8_t conflicts)
 	/* attempts so far to end this session at an operator's request, by closing its client or
 	 * expiring its record; limits the retries */
 	TRANSIENT(uint8_t evictions)
@@ -380,7 +400,7 @@ struct mqtt_session MEMBERS(
 	KEPT(bool dirty, mqtt_session.dirty)
 	TRANSIENT(bool resumed)
 	KEPT(bool will_stored, mqtt_session.will_stored)
-	TRANSIENT(bool foreign) /* another server saved the record that was loaded */
+	TRANSIENT(bool foreign) /* the stored session was last written by another server */
 
 	/* stream sequence of the session's record; 0: none is stored */
 	KEPT(uint64_t seq, mqtt_session.seq)
@@ -397,8 +417,11 @@ struct mqtt_session MEMBERS(
 	KEPT(struct mqtt_consumer releases, mqtt_session.has_releases)
 	/* the pending Will of a client that has disconnected */
 	KEPT(struct mqtt_will *will, mqtt_will)
-	/* Only the server whose save replaces the stored session may publish a due Will.  This is
-	 * the stream sequence of the record that we try to replace; 0: no such attempt. */
+	/*
+	 * Servers decide which of them publishes a due Will by racing to rewrite the stored
+	 * session.  During this server's attempt, this is the stream sequence of the version to
+	 * replace; else 0.
+	 */
 	TRANSIENT(uint64_t will_claim)
 	DERIVED(bool no_local) /* some filter has the option No Local */
 
@@ -409,8 +432,8 @@ struct mqtt_session MEMBERS(
 
 	/* Retained messages that are still to be sent (backlog.c, fetch.c). */
 	KEPT(TAILQ_HEAD(, mqtt_part) backlogs, mqtt_backlog)
-	/* fingerprints of retained messages that were published during the fetch, which skips
-	 * them */
+	/* Hashes of retained messages that reached the client directly while the stored ones were
+	 * being fetched.  The fetch skips them, to avoid duplicates. */
 	KEPT(struct id_table live, mqtt_live)
 	TRANSIENT(struct mqtt_fetch *fetch) /* NULL: no retained messages are being fetched */
 	DERIVED(bool backlog_changed)

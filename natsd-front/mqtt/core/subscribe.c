@@ -25,8 +25,8 @@ struct mqtt_change {
 	uint16_t id;
 	uint8_t *codes; /* a result code for each item; allocated after items[] */
 	size_t count;
-	/* when the subscriptions were made; 0: no need to wait for other workers' retained
-	 * messages */
+	/* When the subscriptions were made.  Retained messages are read only after other workers
+	 * have sent JetStream those published before this time.  0: no need to wait. */
 	struct mono subscribed;
 	struct item {
 		char *key; /* NULL: the filter is invalid */
@@ -190,8 +190,8 @@ on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 /*
  * nats-server's rule for MQTT 3.1.1: max_ack_pending of all consumers of a session must fit into
- * the 65535 packet identifiers.  natsd lets deliveries wait for a free one, so it spares 5.0 this
- * limit.
+ * the 65535 packet identifiers.  natsd does not need the rule, since a delivery can wait for a free
+ * identifier, and so does not apply it to MQTT 5.0.
  */
 static enum mqtt_code
 check_quota(const struct mqtt_session *s)
@@ -271,8 +271,11 @@ key_in(const struct mqtt_session *s, struct str filter)
 	return (key_of(filter, false, true));
 }
 
-/* Saves the session, and creates the consumers.  A SUBSCRIBE with one filter may save only the
- * change, since many of those would take quadratic time if each rewrote the record. */
+/*
+ * After a SUBSCRIBE, stores the session and creates the filters' consumers.  For a single filter,
+ * only the change is stored if possible: rewriting the whole session for each of many SUBSCRIBEs
+ * would take quadratic time.
+ */
 static void
 save_and_create(struct mqtt_session *s, bool was_saved)
 {

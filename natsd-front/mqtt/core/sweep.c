@@ -88,8 +88,11 @@ mqtt_sweep(struct mqtt_tenant *t)
 
 /* ---- disconnected members of shared subscriptions; call->tag is the session's key ---- */
 
-/* Loads the session again only if its record has changed, since a failed load would drop it from
- * its shared subscriptions. */
+/*
+ * Compares a disconnected session in memory with the stored one in the reply, and reloads it if the
+ * stored one is newer or gone.  Needless reloads are avoided, since a failed one drops the session
+ * from its shared subscriptions.
+ */
 static void
 on_compared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
