@@ -13,7 +13,8 @@
 
 #define BLOCK_GAP_MAX 1024u  /* most consecutive sequences without a message within one block */
 #define BLOCK_STEP CONTENTS_STEP /* sequences between two entries of a block's offset table */
-/* A block of fewer bytes gets no table of contents, since scanning it is as fast. */
+/* A block file of fewer bytes than this gets no table of its messages' subjects and offsets, since
+ * scanning the file is as fast. */
 #define BLOCK_CONTENTS_LEAST 2048u
 #define BLOCK_NUMBERS_MAX (1u << 26)
 #define INDEX_NONE UINT32_MAX /* "not found", for a message's number within its block */
@@ -69,15 +70,16 @@ struct block {
 	bool broken;	     /* a write or sync of its file failed: it is never written again */
 	bool changed;	     /* changed since the stream's state file was written */
 	bool unreadable;     /* a read of its file has failed, and no retry has succeeded since */
-	/* The file has messages that the stream's state does not cover, so in the end it is set
-	 * aside instead of deleted. */
+	/* Recovery found messages in the file that it could not take into the stream.  When the
+	 * block is removed, the file is therefore renamed instead of deleted. */
 	bool has_strays;
 
-	/* End offsets: of the bytes in the file, of those that the running checkpoint writes, and
-	 * of all. */
+	/* Offsets in the block.  Bytes before `synced` are in the file, those from there to `cut`
+	 * are being written by a checkpoint, and those up to `len` wait for the next checkpoint. */
 	uint32_t synced, cut, len;
 	uint32_t link;		   /* checksum of the last record, which the next record repeats */
-	/* Removal records are written twice; this is the file offset of the latest second copy. */
+	/* Records of removed messages are written twice, so that damage to one copy brings no
+	 * message back.  This is the file offset at which the latest second copy begins. */
 	uint32_t again;
 	/* The bytes that the running checkpoint is writing, which owns them. */
 	const uint8_t *flight;
@@ -96,10 +98,15 @@ struct block {
 	uint32_t *steps;     /* offset of the first message in each BLOCK_STEP sequences; 0: none */
 	uint32_t steps_room;
 	uint32_t sought; /* reads served without loading the table of message offsets */
-	bool used;	 /* accessed since the last store_trim_block_tables(), which then spares it */
+	/* accessed since store_trim_block_tables() last ran, so its in-memory tables are not freed
+	 * yet */
+	bool used;
 
 	/* Tables for finding messages by subject. */
-	bool searched;		   /* its hashes are in the cache of searched blocks */
+	/*
+	 * the block is in block_cache.searched, the list of blocks whose subject hashes are cached
+	 */
+	bool searched;
 	uint32_t contents_at;	   /* file offset of the table of contents; 0: there is none */
 	struct contents *contents; /* NULL: not read yet */
 	enum block_hashes hashed;
@@ -110,8 +117,8 @@ struct block {
 
 	int64_t scrubbed; /* wall time of the last scan for damage; 0: none since opening */
 	int64_t expires;  /* no message's TTL ends before this time; 0: no message has a TTL */
-	/* The messages' TTL expiry times, loaded once the first is due.  Entries of removed
-	 * messages stay until they reach the top. */
+	/* A heap of the messages' TTL expiry times, loaded once the earliest is due.  The entry of
+	 * a removed message is dropped only when it reaches the top of the heap. */
 	struct heap deadlines;
 	bool never; /* some messages never expire, not even by max_age */
 
@@ -129,8 +136,8 @@ struct erasure { /* a record that the next checkpoint overwrites in block file `
 struct gone_block { /* a removed block, whose file the next checkpoint deletes */
 	uint32_t number;
 	bool keep; /* the file is damaged, so it is renamed instead of deleted */
-	/* Its messages were removed, not moved, so the file may go once the journal has the
-	 * removal. */
+	/* The block's messages were all removed, not copied to another block.  So its file may be
+	 * deleted as soon as the removals are durable in the journal. */
 	bool emptied;
 	bool there; /* while the store opens: the file was found */
 	bool held;  /* a running snapshot still needs the file */
@@ -142,20 +149,24 @@ struct gone_block { /* a removed block, whose file the next checkpoint deletes *
 /* Measures what a stream appends in one commit.  A busy stream writes its messages straight to
  * their block, in "bundles" of adjacent records (large.h). */
 struct inflow {
-	/* The number of the commit being measured; the bytes that the stream has appended in it;
-	 * and how many journal records would point to them, were they written straight to the block
-	 * file. */
+	/*
+	 * `ticket`: the number of the commit being measured.  `bytes`: what the stream has appended
+	 * in that commit.  `heads`: how many journal records would be needed to give those
+	 * messages' locations, if the messages bypassed the journal.
+	 */
 	uint64_t ticket, bytes, heads;
-	/* Bytes by which earlier commits exceeded the threshold for a busy stream.  They keep the
-	 * stream busy through a few small commits. */
+	/*
+	 * A stream writes straight to its block file if it appends enough bytes per commit.  This
+	 * is the excess of earlier commits over that threshold; it makes up for a few small
+	 * commits.
+	 */
 	uint64_t surplus;
-	/* The stream is one of the few that may write straight to a block file in this commit
-	 * although a publisher waits for the extra sync. */
+	/* Writing straight to a block file adds a sync to the commit, so only a few streams whose
+	 * publishers await an acknowledgement may do so.  True: this stream may, in this commit. */
 	bool admitted;
 	bool awaited;	  /* the publisher of the last message waits for the commit */
-	/*
-	 * The next message can share the previous one's journal record, if a Raft log has it too.
-	 */
+	/* One journal record can give the location of several consecutive messages of a replicated
+	 * stream.  True: the next message may be added to the previous message's record. */
 	bool in_series;
 	/* The stream's traffic in this commit.  QUIET: few bytes so far.  BUSY: enough to write
 	 * messages straight to the block file.  SMALL: the messages are too small for that. */
@@ -180,11 +191,14 @@ struct block_list { /* the blocks of one stream */
 	uint32_t last_number; /* highest block number so far; numbers are never reused */
 	struct gone_block *gone;
 	uint32_t gone_count, gone_room;
-	struct seqset replayed; /* numbers of the files from which the replay has taken payloads */
+	/* numbers of the block files from which the journal's replay has read messages that were
+	 * written straight to them */
+	struct seqset replayed;
 	struct erasure *erasures;
 	uint32_t erasure_count, erasure_room;
 	struct seqset removed;	     /* sequences of removed messages that lie in no block's span */
-	struct seqset removed_fresh; /* the part of `removed` that the state file lacks */
+	/* the sequences in `removed` that are not yet written to the stream's state file */
+	struct seqset removed_fresh;
 	struct losses losses;
 	uint64_t cut_seq;	     /* the last sequence before a truncation since opening; 0: none */
 	/*
@@ -237,15 +251,16 @@ struct block_cache { /* block state that all streams of one struct store share *
 	 * first thread's store. */
 	_Atomic uint64_t all_large_bytes;
 	uint64_t large_bytes_since_cut; /* bytes of all large records since the last checkpoint began */
-	/* Number of the last commit in which a busy stream had a waiting publisher.  The count in
-	 * awaited_streams starts anew with each such commit. */
+	/* The number of the commit to which the count awaited_streams applies. */
 	uint64_t awaited_ticket;
 	/* How many streams with a waiting publisher write runs of messages straight to their block
 	 * files in one commit.  It is limited, since each adds a sync. */
 	unsigned awaited_streams;
-	/* Number of the first commit in which busy streams may again write straight to their block
-	 * files.  That pauses while a quiet stream's publisher would have to wait for the extra
-	 * syncs. */
+	/*
+	 * Streams with much traffic write straight to their block files, which adds syncs to a
+	 * commit.  That is suspended when it would delay the acknowledgements of a stream with
+	 * little traffic.  This is the number of the first commit in which it is allowed again.
+	 */
 	uint64_t bundles_from;
 	/* Whether one journal record may stand for several messages yet.  Earlier releases cannot
 	 * read such a record, so the store's format version is raised first (recovery/format.c). */
@@ -315,7 +330,8 @@ void block_seal(struct block *);
 void block_break(struct block *);
 void block_recounted(struct block *, uint64_t bytes);
 void block_scrubbed(struct block *);
-/* block_clip - forgets removals beyond the block's end, which a damaged file may claim. */
+/* block_clip - clears the bits beyond the block's last sequence in its bitmap of removed messages.
+ * Loading a damaged file may have set them. */
 void block_clip(struct block *);
 /*
  * block_kill - marks the message at sequence first + number as removed.
@@ -469,7 +485,7 @@ const uint8_t *block_bytes(struct block *, uint32_t offset, size_t n, size_t wan
  * RESULT_DAMAGED, the record's `bytes` is the size of all damaged messages of the block. */
 enum result block_read(struct block *, uint64_t seq, struct record *, struct err *);
 /* read_is_late - sets the error for a read that timed out, and returns RESULT_ERROR.  The operation
- * will be repeated, so it must change nothing, even if another read has found the bytes. */
+ * that needed the read will be repeated as a whole, so the caller must not change any state. */
 enum result read_is_late(struct err *);
 /*
  * block_place - finds the offset of a live message's record.
@@ -480,14 +496,14 @@ enum result block_place(struct block *, uint64_t seq, uint32_t *offset, struct r
 enum result block_scan(struct block *,
     int (*fn)(void *, const struct record *, uint32_t offset), void *arg, unsigned *gaps,
     struct err *);
-/* The least message size for direct I/O.  Smaller messages go through the page cache, which costs
- * little for each, and they are often read at random. */
+/* The least message size for direct I/O.  Smaller messages go through the page cache, since caching
+ * one costs little and they are often read in random order. */
 #define DIRECT_MESSAGE_BYTES 1024u
 
 /* stream_has_readers - its files were read lately, so what is written now should stay in the page cache. */
 bool stream_has_readers(const struct stream *);
-/* stream_ignore_reads - restores an earlier block_list.read_at, so that the reads since then do not
- * count for stream_has_readers. */
+/* stream_ignore_reads - resets the time of the stream's last file read to `read_at`.  The reads
+ * since then no longer cause newly written data to be kept in the page cache. */
 void stream_ignore_reads(struct stream *, int64_t read_at);
 /* store_handles_drop - closes the cached handle of a block file; number 0: all of stream `uid`. */
 void store_handles_drop(struct store *, uint64_t uid, uint32_t number);

@@ -84,7 +84,9 @@ block_lost(struct block *b, uint64_t seq)
 	if (s->told != NULL && !s->store->replaying && l->outlook == LOSSES_FINAL)
 		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
 	s->store->blocks->on_loss(s, seq);
-	stream_move_point(s); /* marks a stored subject index that lacks this loss as outdated */
+	/* Have the next checkpoint record a newer commit number for the stream.  A subject index on
+	 * disk that still counts the lost message is then recognised as outdated. */
+	stream_move_point(s);
 	stream_void_filters(s);
 	stream_count_out(s, 0);
 	b->live--;

@@ -1,6 +1,5 @@
-/*
- * change - appends and removals: each is a record of the journal and its effect on the layers below.
- */
+/* change - appends and removes messages.  Each change is written as a journal record, and applied
+ * to the stream's blocks and subject counts in memory. */
 #ifndef NATSD_JS_STORE_CHANGE_CHANGE_H
 #define NATSD_JS_STORE_CHANGE_CHANGE_H
 
@@ -8,8 +7,8 @@
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/block/list.h"
 
-/* A message whose expiry the store's caller has refused is remembered for this many periods of
- * EXPIRE_AGAIN_NS / 2. */
+/* The caller of stream_expire() may refuse a message's expiry.  So that it is not asked again at
+ * once, the refusal is remembered for this many periods of EXPIRE_AGAIN_NS / 2. */
 #define EXPIRE_PERIODS 3u
 
 struct stream_removal {
@@ -21,15 +20,22 @@ struct stream_removal {
 	/* Work steps that one call of the stream's removal callback may take. */
 	uint32_t callback_steps;
 	enum removal why; /* the reason for the removal that is under way */
-	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
+	/* a subject's messages could not be counted, so they may exceed max_msgs_per_subject */
+	bool limit_missed;
 	bool ttl_ignored;
 	int64_t max_age;  /* ns; 0: none */
-	/* Progress of expiry by max_age, for the messages before the first backward step of the
-	 * clock (core/timeline.h). */
+	/*
+	 * How far expiry by max_age has got.  If the clock was ever set back, the messages form
+	 * several runs of rising timestamps (core/timeline.h), and this covers only the first run.
+	 */
 	struct aging aging;
 	int64_t expires;  /* earliest wall time at which a message may expire; 0: never */
 	struct wheel_timer timer;
-	/* Sequences whose expiry the store's user has refused, by period, the current one first. */
+	/*
+	 * Expired messages that the caller of stream_expire() has refused to remove, and is not
+	 * asked about again for now.  Each set holds the refusals of one period of time, the newest
+	 * first.
+	 */
 	struct seqset refused[EXPIRE_PERIODS];
 	int64_t refused_at; /* when the current period of remembering refused expiries began */
 };
@@ -37,7 +43,9 @@ struct stream_removal {
 struct store_expiry {
 	struct wheel *wheel;	 /* the expiry timers of the streams */
 	int64_t offset;		 /* wall minus monotonic time, when the timers were set */
-	int64_t raw_offset; /* wall minus monotonic time, including a clock jump not trusted yet */
+	/* wall minus monotonic time by the machine's clock, including a recent forward jump that
+	 * expiry still ignores */
+	int64_t raw_offset;
 };
 
 /* Defined in append.c. */

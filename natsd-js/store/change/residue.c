@@ -60,9 +60,12 @@ residue_erase(struct stream *s, uint64_t seq)
 		stream_renew_state(s);
 }
 
-/* Called when a checkpoint captures the stream.  Returns whether the journal must be wiped
- * (overwritten) to destroy erased messages.  Those up to r->wiped are covered by an earlier wipe,
- * since no erasure is reported as done while a wipe is pending. */
+/*
+ * Called when a checkpoint takes the stream's changes.  Returns whether the journal must be
+ * overwritten, to destroy its copies of erased messages.  Messages up to sequence r->wiped do not
+ * need that: an overwrite that covers them was already requested, and no erasure is reported as
+ * done before that overwrite ends.
+ */
 bool
 residue_cut(struct stream *s, bool whole, bool erases)
 {

@@ -14,8 +14,11 @@
 struct residue {
 	struct seqset seqs;	/* messages with bytes in outdated records of the state file */
 	bool of_any;		/* outdated state file records may have bytes of any message */
-	uint64_t wiped; /* once pending wipes end, the journal has no message up to this sequence */
-	struct seqrange erased; /* spans the erasures since the last checkpoint; zeroed: none */
+	/* Once the requested overwrites of the journal are done, the journal holds no bytes of the
+	 * messages up to this sequence. */
+	uint64_t wiped;
+	/* lowest and highest sequence erased since the last checkpoint; zeroed: none */
+	struct seqrange erased;
 };
 
 /*

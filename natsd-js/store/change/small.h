@@ -15,8 +15,11 @@ struct small {
 	struct str key, value; /* both point into `text` */
 	struct small *next;    /* links outdated entries that a checkpoint may still be reading */
 	uint32_t place;	       /* index in smalls.list */
-	/* How many times a checkpoint had frozen the entries (smalls.holds) when this one was
-	 * created.  Tells whether the running checkpoint may be reading it. */
+	/*
+	 * The value of smalls.holds, which counts the checkpoints that have read the entries, when
+	 * this entry was created.  If the two are still equal, no checkpoint can be reading this
+	 * entry.
+	 */
 	uint32_t born;
 	char text[];
 };
@@ -29,7 +32,8 @@ struct small_batch {
 };
 
 struct smalls {
-	/* By key; deleted keys stay in `gone` until the state file records that. */
+	/* The entries, ordered by key.  A deleted key stays in `gone` until a checkpoint records
+	 * the deletion in the stream's state file. */
 	struct tree live, gone;
 	/* All entries: first the unchanged ones, then the changed ones from changed_from, then the
 	 * deleted ones from gone_from. */
@@ -58,9 +62,9 @@ struct small_batch small_batch(const struct stream *, bool whole);
 struct record small_record(const struct small *, bool gone);
 
 /*
- * small_hold - replaces the batch's list by a copy that another thread may read.  Until small_release, the keys and
- *	values that exist now neither change nor are freed, even with their stream.  It visits none of them.
- *	NULL: no memory, or the stream has a hold already.
+ * small_hold - lets the checkpoint thread read a batch of keys and values.  Only the list of
+ * pointers is copied; until small_release(), the entries that exist now are neither changed nor
+ * freed, even if the stream is deleted.  NULL: no memory, or an earlier hold is not released.
  */
 struct small_hold *small_hold(struct stream *, struct small_batch *);
 void small_release(struct small_hold *); /* accepts NULL */

@@ -31,8 +31,11 @@ struct checkpoint {
 
 	/* The running checkpoint; its phase is in struct store. */
 	struct mono begun_at;
-	/* The last commit that the running checkpoint includes: as this store's journal writer
-	 * numbers it (ticket), and as the journal does (commit). */
+	/*
+	 * The last commit that the running checkpoint includes, in two numberings: `ticket` counts
+	 * the commits that this thread has submitted, and `commit` is the number in the journal,
+	 * which all threads share.
+	 */
 	uint64_t ticket, commit;
 	struct mono sent_at;	 /* when its work was handed to the checkpoint thread */
 	enum stuck_records stuck_records;
@@ -44,7 +47,8 @@ struct checkpoint {
 	bool erasing;
 	struct err err;	   /* the running checkpoint's first error */
 
-	bool catalogue_failing; /* the last report to the log said that writing it fails */
+	/* a failure to write the list of streams was logged, and no success since */
+	bool catalogue_failing;
 	uint64_t cuts;		   /* number of the last checkpoint that succeeded */
 	/* A wipe overwrites the journal to destroy erased messages.  `wipe` numbers the last one
 	 * requested; until it is done, only `cuts_wiped` checkpoints are reported as complete. */
@@ -53,19 +57,22 @@ struct checkpoint {
 	/* These decide when the next checkpoint begins. */
 	uint32_t created;	 /* streams created since the last checkpoint */
 	struct mono retry_at;	 /* earliest time for a retry after a failure */
-	/* The open commit's number at the last check; while it stays the same, nothing is
-	 * written. */
+	/* The number of the commit that was being filled at the last check.  If the number is still
+	 * the same, the store has been idle since. */
 	uint64_t quiet_ticket;
 	struct mono quiet_since; /* since when nothing has been written */
 	enum result prepared;	 /* result of the last slice of work that prepares a checkpoint */
 	struct mono probe_at;
-	/* How many checkpoints had begun when their thread last moved message ids to files.  Makes
-	 * that work take turns with checkpoints. */
+	/*
+	 * The checkpoint thread also moves duplicate-detection ids from memory to files.  This is
+	 * how many checkpoints had begun when it last did so, and lets the two kinds of work
+	 * alternate.
+	 */
 	uint64_t spilled_after;
 };
 
-/* Found while the store opens: signs that a checkpoint appended a batch of records to a stream's
- * state file after the last intact batch. */
+/* Describes a damaged or incomplete write at the end of a stream's state file, found while the
+ * store opens. */
 struct dropped_batch {
 	/* The last commit in the damaged write to the state file; 0: there was no such write, or
 	 * the journal has replaced it. */
@@ -81,7 +88,8 @@ struct stream_files {
 	/* The state file's size; and an estimate of the part that is not outdated. */
 	uint64_t state_bytes, state_live;
 	uint64_t smalls_peak; /* peak bytes of key-value state since the state file was rewritten */
-	/* Version of the subject pattern last written to the state file. */
+	/* A stream keeps one wildcard pattern that matches all its subjects.  This is the version
+	 * of the pattern that was last written to the stream's state file. */
 	uint32_t pattern_version;
 
 	/* Copied from the stream's catalogue entry when the store opened. */
@@ -94,8 +102,9 @@ struct stream_files {
  * checkpoint_is_due - whether a checkpoint is wanted, none runs, and the journal works.
  * checkpoint_begin - does a slice of the preparation, and starts the checkpoint after the last.
  * checkpoint_tend - in each turn: advances the running checkpoint.
- * checkpoint_tend_aside - in each turn: between checkpoints, has their thread test unwritable
- *	streams, empty the reserve file and move message ids to files.
+ * checkpoint_tend_aside - in each turn: between checkpoints, has the checkpoint thread test
+ *     unwritable streams, move data out of the file that is reserved for a full disk, and move
+ *     message ids to files.
  * checkpoint_errand - hands work to the checkpoint thread, which must be idle.  Accepts NULL.
  * cut_error - records that the running checkpoint has failed.
  * checkpoint_track - before each submit: notes whether the checkpoint's last commit is done.

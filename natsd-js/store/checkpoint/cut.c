@@ -53,9 +53,11 @@ cut_mend(struct stream *s, struct err *err)
 	return (result);
 }
 
-/* Copies each block whose write has failed to a new block.  This precedes the checkpoint, which
- * would count a slow read as a failure of the stream.  WAIT_READ: a read is slow.  Other errors are
- * ignored, since the checkpoint tries again. */
+/*
+ * Copies each block whose write has failed to a new block.  The checkpoint would do so too, but
+ * fails the stream if a read is slow; this earlier attempt returns WAIT_READ instead.  Other errors
+ * are ignored, since the checkpoint tries again.
+ */
 enum result
 store_replace_broken_blocks(struct store *store)
 {
@@ -70,9 +72,11 @@ store_replace_broken_blocks(struct store *store)
 }
 
 /*
- * The commit to record in the stream's state file; UINT64_MAX: the checkpoint's own.  It advances
- * only if the journal has new records of the stream, so that recovery can tell a lost state file
- * write from an unfinished one.  It also advances during a restore, which uses no such records.
+ * Returns the commit number up to which the stream's state file will claim to be complete;
+ * UINT64_MAX stands for the checkpoint's last commit.  A stream without new journal records keeps
+ * its old number.  So if recovery finds a damaged write with a higher number, but no journal
+ * records for it, data is lost.  A stream that is being restored bypasses the journal, and always
+ * gets the new number.
  */
 static uint64_t
 cut_commit(const struct stream *s)
@@ -118,7 +122,9 @@ cut_stream(struct stream *s, struct err *err)
 	j->commit = cut_commit(s);
 	j->plain_bytes = footprint_cut(s);
 	/*
-	 * A rewritten state file no longer lists deleted files, so their deletion must be synced.
+	 * Sync the folder if it has a new file or may be unsynced.  Also sync it if the state file
+	 * is rewritten: that drops the records of deleted files, so those files must not reappear
+	 * after a power cut.
 	 */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
 	    (j->state_whole && s->files->state_bytes > 0);

@@ -1,7 +1,5 @@
-/*
- * On the checkpoint thread, moves data out of the reserve file, which took it while the disk was
- * full.
- */
+/* The reserve file is preallocated space that takes writes while the disk is full.  This job of the
+ * checkpoint thread moves such data to the files where it belongs. */
 #include "config.h"
 
 #include <stdlib.h>

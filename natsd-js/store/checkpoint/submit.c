@@ -55,8 +55,11 @@ store_is_light(struct store *store)
 	return (journal_is_light(store->writer));
 }
 
-/* Fails the stream's job in a checkpoint that is not writing yet, since it relies on large records
- * whose write or sync has failed, and asks for another checkpoint. */
+/*
+ * Called when writing or syncing messages straight to a block file has failed.  A checkpoint that
+ * is about to write the stream assumes that those messages are on disk, so its work for this stream
+ * is marked as failed.  Another checkpoint is requested.
+ */
 static void
 large_void_job(struct stream *s, const struct err *err)
 {
@@ -100,8 +103,11 @@ large_failed(struct store *store, const struct large *l)
 	stream_before_change(s);
 	if (l->is_bundle && l->block != NULL && !l->block->broken)
 		store_report(store, false, "stream %016" PRIx64 ": a block is replaced: %s", s->uid, l->err.text);
-	/* Only a failed large message makes the stream refuse messages.  For a run of small ones,
-	 * the journal has kept room. */
+	/*
+	 * If the failed write was one large message, the stream refuses further messages.  If it
+	 * was a batch of small ones (is_bundle), the stream carries on, since each commit leaves
+	 * room in the journal for such batches.
+	 */
 	if (!l->is_bundle)
 		stream_fence(s, &l->err);
 	large_void_job(s, &l->err);
@@ -189,7 +195,8 @@ store_wait(struct store *store, struct err *err)
 			break;
 		}
 	}
-	/* store_sleep has consumed the wake-ups, so ring the caller's bell again. */
+	/* store_sleep() has cleared the bell on which the caller's event loop waits for finished
+	 * commits, so ring it again. */
 	if (store->options.done.ring >= 0)
 		doorbell_ring(&store->options.done);
 	return (result);

@@ -13,7 +13,8 @@ struct carry {
 		uint64_t bytes; /* used length of `entries` */
 		struct store_mark mark;
 	} ends[2];
-	_Atomic uint32_t current; /* 1 + the index in `ends`; 0: it holds nothing */
+	/* 1 + the index of the entry of `ends` that is in force; 0: no records are copied */
+	_Atomic uint32_t current;
 	uint8_t entries[];
 };
 
@@ -23,8 +24,11 @@ same_mark(struct store_mark a, struct store_mark b)
 	return (a.life == b.life && a.position == b.position);
 }
 
-/* The valid end of the commit's copy in shared memory.  NULL: the copy is empty, or the journal has
- * its records by now. */
+/*
+ * The records of the unsubmitted commit are copied to shared memory, to survive a crash of
+ * natsd-js.  Returns the length of that copy and the outbox position saved with it.  NULL: there is
+ * no copy, or its records have since been submitted to the journal.
+ */
 static const struct carry_end *
 needed_end(const struct store *first)
 {
@@ -46,8 +50,11 @@ is_in_flight(const struct store_shared *shared)
 	return (false);
 }
 
-/* Appends the open commit's records that are not copied yet.  false: a record does not fit, or is
- * of a type that must be synced. */
+/*
+ * Copies to `out`, in shared memory, the records of the unsubmitted commit that are not there yet.
+ * false: a record does not fit, or is neither a removal nor a key-value change, and so has to go to
+ * disk.
+ */
 static bool
 copy_staged(struct store *owner, struct wr *out)
 {

@@ -80,8 +80,11 @@ void
 store_end(struct stream *s, enum store_journal type, size_t n)
 {
 	steps_take_bytes(n);
-	/* End the series of messages that share one journal record.  Ids and removals need not end
-	 * it, since they have the same effect if replayed after later messages. */
+	/*
+	 * Consecutive messages may share one journal record, and are then replayed together.  Later
+	 * messages must not join a record that precedes this one, or replay would reorder them.
+	 * That order does not matter for message ids and removals.
+	 */
 	if (type != STORE_J_ID && type != STORE_J_REMOVE)
 		bundle_allow_series(s, false);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);

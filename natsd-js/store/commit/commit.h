@@ -23,10 +23,14 @@ struct submit { /* a submitted commit that may still be in flight */
 
 struct store_commit {
 	struct submit submits[JOURNAL_STAGES]; /* indexed by journal_ticket() % JOURNAL_STAGES */
-	/* The outbox positions stored with the last submitted commit, and to store with the
-	 * next. */
+	/*
+	 * Each commit stores a position in the outbox, which tells a restarted process what output
+	 * is covered by commits.  `mark` is that of the last submitted commit, mark_next that of
+	 * the next.
+	 */
 	struct store_mark mark, mark_next;
-	/* The outbox position saved with the open commit's copy in shared memory (carry.h). */
+	/* The unsubmitted commit can be copied to shared memory, to survive a crash (carry.h).
+	 * This is the outbox position that was saved with the latest copy. */
 	struct store_mark mark_carried;
 	size_t carried_bytes; /* bytes of the open commit already copied to shared memory */
 	/* Bytes of busy streams' messages that the open commit writes straight to block files. */
@@ -35,7 +39,9 @@ struct store_commit {
 	 * be submitted. */
 	bool bundle_is_full;
 	bool mark_dirty; /* the outbox position is only in the journal; a checkpoint must save it */
-	bool room_promised;		       /* store_has_room said yes since the last submit */
+	/* store_has_room() has admitted work to the open commit, so changes need not wait for a
+	 * checkpoint until that commit is submitted */
+	bool room_promised;
 	bool sums_over; /* too many subject index entries are unwritten; changes have to wait */
 	/* Approximate memory of the removals and key-value changes since the last checkpoint. */
 	uint64_t loose_bytes;
@@ -47,8 +53,11 @@ struct store_commit {
 
 	uint32_t stuck_count; /* streams whose files cannot be written (keep.h) */
 	uint64_t stuck_bytes; /* bytes in the write cache of streams that cannot be written */
-	/* The number of the last commit whose journal records of unwritable streams were copied to
-	 * the folder kept/; or KEEP_NONE. */
+	/*
+	 * Journal records of streams whose files cannot be written are copied to the folder kept/,
+	 * so that the journal's space can be reused.  This is the last commit so copied, or
+	 * KEEP_NONE.
+	 */
 	uint64_t keep_ticket;
 	struct keep_totals totals; /* for the whole directory; used only in its first store */
 };
@@ -58,7 +67,7 @@ struct store_commit {
  * message, which a full disk refuses sooner than removals and state.  NULL: *result says why. */
 uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
 void store_end(struct stream *, enum store_journal, size_t n);
-/* Store_count_expiry - counts the journal record just written, of n bytes, as an expiry by TTL. */
+/* store_count_expiry - counts the journal record just written, of n bytes, as an expiry by TTL. */
 void store_count_expiry(struct store *, size_t n);
 /* store_begin_delete - store_begin for the stream's deletion, which is allowed even if the stream
  * is offline or unwritable. */

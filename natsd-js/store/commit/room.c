@@ -42,8 +42,11 @@ is_behind(const struct store *store)
 	return (!store->cut_failed && ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) || commit_exceeds_reserved_space(store, 1)));
 }
 
-/* Whether too few journal segments are free.  On an exhausted disk no checkpoint may ever free one,
- * so the removals that are still allowed may use the last segments. */
+/*
+ * Whether changes must wait because fewer than `needed` journal segments are free.  Never true on a
+ * completely full disk: a checkpoint may be unable to free a segment there, and the removals that
+ * would make space must not wait for ever.
+ */
 static bool
 lacks_segments(const struct store *store, uint64_t needed)
 {
@@ -85,7 +88,8 @@ slack(const struct store *store)
 	return (MIN(ordinary_commit(store) / 4, STORE_SLACK_BYTES) + MARK_ROOM);
 }
 
-/* Bytes of a journal segment that are left free for the last piece of work admitted to a commit. */
+/* Bytes to leave free in a journal segment when admitting a request to a commit, for records that
+ * the request writes beyond its announced size. */
 static size_t
 segment_slack(const struct store *store)
 {
@@ -110,8 +114,8 @@ flying_bytes(const struct store *store)
 
 /*
  * An upper bound on the extra journal segments that the commits in flight and the open one need.
- * Where several threads fill one commit, their submitted sizes can be read safely, but what they
- * add to the open commit is unknown, and is taken as half a segment.
+ * If several threads fill the open commit, its size cannot be read safely, and is taken as half a
+ * segment.
  */
 static uint64_t
 segments_needed(const struct store *store, size_t bytes)
@@ -141,9 +145,9 @@ folders_are_made(struct store *store)
 }
 
 /*
- * Whether the open commit would outgrow a journal segment; only a single large piece of work may
- * cause that.  Bytes written straight to blocks count, since they join the commit if that write
- * fails.
+ * Whether `bytes` more would make the open commit larger than a journal segment.  A request of over
+ * half a segment is not counted, since it might never fit.  Messages written straight to block
+ * files are counted, since they go into the journal if that write fails.
  */
 static bool
 fills_segment(struct store *store, size_t bytes)
@@ -163,8 +167,8 @@ has_room(struct store *store, size_t bytes)
 	if (journal_room(store->writer) < staged + slack(store) || fills_segment(store, bytes) ||
 	    is_behind(store) || (store->commit->sums_over && store_is_dirty(store)))
 		return (false);
-	/* Computed before the free segments are read, since a commit that ends in between takes
-	 * one. */
+	/* Compute the need before reading the number of free segments.  In the other order, a
+	 * commit that takes a segment and ends in between would be missing from both numbers. */
 	needed = RESERVE_SEGMENTS + segments_needed(store, staged);
 	if (lacks_segments(store, needed))
 		return (false);

@@ -1,15 +1,13 @@
-/*
- * The sizes of journal, write cache, blocks and reserve, and how they follow a small volume.
- */
+/* Chooses the sizes of the journal, the write cache, the block files and the space reserved for a
+ * full disk, and scales them down on a small file system. */
 #include "config.h"
 
 #include <sys/param.h>
 
 #include "natsd-js/store/commit/commit.h"
 
-/*
- * Sizes shrink on a smaller volume.  The default journal, reserve and cache take a quarter of this.
- */
+/* On a file system smaller than this, the journal, the write cache, the blocks and the reserved
+ * disk space are scaled down. */
 #define SMALL_VOLUME (UINT64_C(2) << 30)
 #define SMALL_SEGMENTS 8u
 
@@ -65,7 +63,7 @@ journal_bytes_most(const struct store_options *o)
 }
 
 /* The most disk space to reserve for unwritten data.  Half the journal's size is enough, since a
- * checkpoint begins at that point however large the write cache is. */
+ * checkpoint begins when the journal is half full, however large the write cache is. */
 uint64_t
 sizes_cover_most(const struct store *store)
 {
@@ -80,8 +78,11 @@ sizes_covered(const struct store *store, uint64_t cover)
 	return (cover - MIN(cover / 2, store->options.journal.segment_bytes));
 }
 
-/* The disk space to reserve so that removals work on a full disk: journal segments, a block's
- * `copy`, and a quarter of a block for removal records, the catalogue and other small files. */
+/*
+ * The disk space to reserve so that removals work on a full disk: journal segments, `copy` bytes
+ * for rewriting a block without its removed messages, and a quarter of a block for removal records,
+ * the catalogue and other small files.
+ */
 uint64_t
 sizes_removals(const struct store *store, uint64_t copy)
 {

@@ -253,9 +253,9 @@ earlier_owners(const struct store *store)
 }
 
 /*
- * Each thread has its own subject index, and streams move when the number of threads changes.  The
- * old indexes are deleted, since neither erasure nor encryption would reach the subjects left
- * there.
+ * Deletes all subject indexes if the number of threads has changed.  Each thread has its own index,
+ * and streams now belong to other threads.  Subjects left in a stream's former index would be
+ * missed when messages are erased or the store is encrypted.
  */
 static void
 remove_outdated_indexes(struct store *store)

@@ -25,8 +25,11 @@ verifies(const uint8_t *p, size_t n)
 	return (n >= KEYS_HEAD + 8 && memcmp(p, KEYS_MAGIC, 8) == 0 && rd_u64(&check) == XXH3_64bits(p, n - 8));
 }
 
-/* Reads the file `keys`.  With -1, errno is ENOENT: it is missing; EINVAL: damaged; ENOTSUP: of a
- * later format; ENODATA: it is the placeholder that keys_placeholder makes. */
+/*
+ * Reads the file `keys`.  With -1, errno is ENOENT: it is missing; EINVAL: damaged; ENOTSUP: of a
+ * later format; ENODATA: it is a placeholder, which says that part of the store is in the file
+ * `overflow`.
+ */
 static int
 keys_load(struct store *store)
 {
@@ -423,8 +426,8 @@ store_coding_open(struct store *store, struct err *err)
 	c->packs = c->count > 0;
 	c->changed = sealed ? c->last != store->shared->keys.cipher || c->count == 0 || c->ids[0] != id :
 	    c->last != CIPHER_NONE;
-	/* A change of encryption key also counts as unfinished if a crash at its end has left the
-	 * saved old keys behind. */
+	/* Decide whether a change of encryption key is unfinished.  That includes the case that the
+	 * file of old keys still exists (`kept`), since deleting it is the last step. */
 	c->rotating = !store->options.read_only &&
 	    (c->rotating || kept || has_old_keys(store) || (c->changed && !is_new(store)));
 	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {
@@ -436,9 +439,8 @@ store_coding_open(struct store *store, struct err *err)
 	}
 	if (c->packs)
 		disk_coded_look(store->disk);
-	/*
-	 * A restart during a rotation does not save the old keys again, since the disk may be full.
-	 */
+	/* During a change of key, store the old keys in keys.previous.  Skip that if an earlier
+	 * process has done so for the same new key, since the write could fail on a full disk. */
 	save = c->rotating && sealed && has_old_keys(store) && (c->changed || !kept);
 	c->changed |= c->rotating;
 	return (save ? previous_save(store, err) : 0);
@@ -456,8 +458,11 @@ keys_forget_old(struct store *store)
 	memcpy(ids, c->ids, sizeof(ids));
 	count = c->count;
 	done = files_look(store, NULL) == 0 && !has_old_keys(store) && (current_id(store) == 0 || !c->unsealed);
-	/* Cleared only after the scan: while it is set, removals of files are synced, and the scan
-	 * relies on that. */
+	/*
+	 * `rotating` makes checkpoints sync their deletions of files.  It stays set during
+	 * files_look(), or a file with an old key that the scan saw as gone could be back after a
+	 * power cut.
+	 */
 	c->rotating = !done;
 	done = done && keys_name(store, current_id(store), NULL) == 0 &&
 	    (disk_unlink(store->disk, store->top, PREVIOUS) == 0 || errno == ENOENT);

@@ -25,9 +25,9 @@ int keys_allow_packing(struct store *, struct err *);
 int keys_set_format(struct store *, enum store_format, struct err *);
 
 /*
- * keys_placeholder - builds in `bytes` a placeholder for the file `keys` that every release refuses.
- * It keeps the store from being opened without its reserve file while that holds data
- * (store/FORMAT, section 12).
+ * keys_placeholder - builds in `bytes` contents for the file `keys` with which no release opens the
+ * store.  They are used while data written on a full disk lies in the preallocated file `overflow`,
+ * so that the store cannot be opened without that data (store/FORMAT, section 12).
  */
 #define KEYS_FILE "keys"
 struct str keys_placeholder(uint8_t bytes[static 32]);

@@ -259,9 +259,11 @@ store_has_tombstone(const struct store *store, uint64_t tombstone)
 	return (false);
 }
 
-/* Forgets the marker of a deleted or moved stream, and returns the number of the checkpoint that
- * makes this durable.  Markers are odd; the slot is made even and not 0, since a 0 ends
- * searches. */
+/*
+ * Removes a tombstone, a number that stands for a deleted or moved stream.  Returns the number of
+ * the checkpoint that makes this durable.  The slot is not zeroed, since searches stop at a 0.  Its
+ * low bit is cleared instead; tombstones are odd, so the slot then matches none.
+ */
 uint64_t
 store_remove_tombstone(struct store *store, uint64_t tombstone)
 {

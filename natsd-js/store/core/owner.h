@@ -75,8 +75,8 @@ struct store_shared {
 	struct store *owners[STORE_OWNERS_MAX];
 	unsigned count;
 	struct disk *disk, *below; /* the disk with, and without, compression and encryption */
-	/* Placeholder contents for the file `keys`, which keep the store from being opened without
-	 * its reserve file; see keys_placeholder. */
+	/* Contents for the file `keys` with which no release opens the store.  Used while data
+	 * written on a full disk lies in the file `overflow`; see keys_placeholder(). */
 	uint8_t refusal[32];
 	struct coding_keys keys;
 	pthread_mutex_t lock; /* guards `coding`, and the files that checkpoint threads share */
@@ -85,7 +85,9 @@ struct store_shared {
 
 enum checkpoint_phase {
 	CHECKPOINT_IDLE,
-	CHECKPOINT_COMMITTING, /* the changes are captured; their last commit is in flight */
+	/* the checkpoint has collected its changes, and waits for the journal to write their last
+	 * commit */
+	CHECKPOINT_COMMITTING,
 	/* The checkpoint's last commit is written, but with sync_interval not yet synced. */
 	CHECKPOINT_SYNCING,
 	CHECKPOINT_WRITING,    /* the checkpoint thread writes the streams' files */
@@ -191,8 +193,11 @@ store_discards(struct store *store)
 	return (&store->discarded);
 }
 
-/* store_clock - the wall time `now`, less any forward jump that is not trusted yet (clock_guard.h).
- * store_clock_for accepts a jump that has not skipped `deadline`. */
+/*
+ * store_clock - the wall time `now`, less any recent forward jump of the clock.  Such a jump may be
+ *     a mistake, and must not expire messages at once (clock_guard.h).
+ * store_clock_for - the same, but accepts a jump that has not passed `deadline`.
+ */
 static inline int64_t
 store_clock(struct store *store, int64_t now)
 {
@@ -205,7 +210,8 @@ store_clock_for(struct store *store, int64_t now, int64_t deadline)
 	return (clock_guard_for(&store->clock, now, deadline));
 }
 
-/* store_wall - the machine's wall time, less any forward jump that is not trusted yet. */
+/* store_wall - the machine's wall time, less any recent forward jump, which may be a mistake
+ * (clock_guard.h). */
 static inline int64_t
 store_wall(struct store *store)
 {
@@ -218,9 +224,8 @@ store_wall_for(struct store *store, int64_t deadline)
 	return (clock_guard_for(&store->wall, wall_now().ns, deadline));
 }
 
-/*
- * store_note_stored_time - reports a stored timestamp, so that a clock jump to about that time is trusted.
- */
+/* store_note_stored_time - reports a timestamp found in stored data.  A forward jump of the clock
+ * is normally ignored for a while; a jump to about this time is accepted as a correction. */
 void store_note_stored_time(struct store *, int64_t seen);
 
 static inline bool
@@ -256,10 +261,12 @@ int store_folder_open(const struct store *, uint64_t uid, struct err *);
 int store_file_open(struct disk *, int folder, const char *name, enum disk_open, struct err *);
 
 /*
- * store_by_uid, store_by_name - find a stream, or NULL.  The latter skips streams being restored.
+ * store_by_uid, store_by_name - find a stream, or return NULL.  A stream that is being restored
+ *     from a backup is not found by name.
  * store_link, store_unlink - add a stream to the store's tables, or remove it.  -1: no memory.
- * store_dead_add - queues the folder of a deleted stream for removal.  -1: no memory.
- * store_dead_remove - that folder is gone.  Returns the `kept` given to store_dead_add.
+ * store_dead_add - queues the folder of a deleted stream for removal.  `kept`: the stream also has
+ *     journal records in natsd/kept/, saved there while its files were unwritable.  -1: no memory.
+ * store_dead_remove - takes a stream off that queue, and returns whether it has such records.
  */
 struct stream *store_by_uid(struct store *, uint64_t uid);
 struct stream *store_by_name(struct store *, struct str account, struct str name);

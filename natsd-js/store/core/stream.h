@@ -24,7 +24,8 @@ enum stream_folder {
 	FOLDER_NONE,	      /* no folder yet; the stream's first checkpoint creates it */
 	FOLDER_MADE,	      /* the folder exists and is synced */
 	FOLDER_UNCHECKED, /* at opening: the stream is listed as new, so its folder may not exist */
-	FOLDER_AWAITS_REPLAY, /* at opening: no folder, so the journal must hold the creation */
+	/* at opening: no folder exists, so the stream must be rebuilt from the journal */
+	FOLDER_AWAITS_REPLAY,
 };
 
 struct stream {
@@ -41,7 +42,9 @@ struct stream {
 	enum stream_folder folder;
 	bool hidden;	 /* it is being restored: no lookup finds it, and a restart removes it */
 	bool packed;	 /* its blocks are compressed, even if those of other streams are not */
-	bool measured;	 /* its files' real size is measured; see stream_measure_files */
+	/* its files may be compressed even if `packed` is false, so their size on disk is measured
+	 * when space is short */
+	bool measured;
 	char fence[160]; /* why the stream refuses messages; empty: it accepts them */
 	int fence_sys;	 /* the errno of the fault for which the stream refuses messages */
 
@@ -54,8 +57,8 @@ struct stream {
 	bool dirty;	       /* it has changes for a checkpoint, and is linked by next_dirty */
 	bool state_whole;      /* the next checkpoint writes its state file anew */
 	uint64_t point_commit; /* its files hold all changes up to this commit */
-	/* It has journal records or lost messages since its last checkpoint, so the next one
-	 * advances point_commit. */
+	/* The stream has changed or lost messages since its last checkpoint, so the next checkpoint
+	 * records a newer commit number (point_commit) in the stream's state file. */
 	bool point_moves;
 	struct stream_job *job; /* its part of the running checkpoint; NULL: none */
 

@@ -1,7 +1,8 @@
 /*
- * After a failed write, a change of key or on a full disk, a stream's log of message ids moves to one new file.  Its
- * records are copied in slices before the checkpoint that writes the file.  If one of them does not
- * verify, the ids are encoded from their tables instead.  The checkpoint waits for a read that is late.
+ * Copies a stream's log of message ids (for duplicate detection) to one new file: after a failed
+ * write, after a change of encryption key, or to shrink it on a full disk.  The records are read in
+ * slices, before the checkpoint that writes the file; a slow read delays that checkpoint.  If a
+ * record is damaged, the ids are taken from the stream's hash tables instead.
  */
 #include "config.h"
 
@@ -119,8 +120,8 @@ copy_log(struct stream *s)
 	struct ids *ids = s->ids;
 	struct ids_copy *c = &ids->copy;
 
-	/* Load the whole log first: the checkpoint removes the old files, so lookups cannot use
-	 * them. */
+	/* First finish loading the message ids into the hash tables, since the checkpoint will
+	 * delete the files from which they are loaded. */
 	if (is_unfinished(stream_ids_load_log(s, NULL)) || bounded_reads_are_late())
 		return (RESULT_AGAIN);
 	if (c->state == COPY_NONE)

@@ -144,9 +144,12 @@ find_most(struct store_shared *shared, struct shedding *most)
 	return (total);
 }
 
-/* Frees disk space by dropping duplicate-detection ids of removed messages.  Returns the stream
- * that lost some, or NULL.  Another program may take each byte freed, so unless this saves messages
- * from eviction, it acts only while such ids take at least twice the missing space. */
+/*
+ * Frees disk space by dropping duplicate-detection ids of removed messages.  Returns the stream
+ * that lost some, or NULL.  spares_messages: messages would be evicted otherwise.  If not, ids are
+ * dropped only while they take at least twice the missing space, so that another program that keeps
+ * filling the disk does not cost all of them.
+ */
 struct stream *
 store_shed_ids(struct store *any, bool spares_messages)
 {

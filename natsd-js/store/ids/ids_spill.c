@@ -448,8 +448,8 @@ stream_ids_find(struct stream *s, const struct id_entry *e, uint64_t *seq, struc
 	return (RESULT_NONE);
 }
 
-/* Appends the valid ids to the list.  A revoked id is listed with sequence 0, since it has to
- * cancel an entry for the same id in an older part. */
+/* Appends the valid ids to the list.  An id that was withdrawn, as by a truncation, is listed with
+ * sequence 0, to cancel any entry for the same id in an older part of the hash table. */
 static void
 list_slots(const struct ids *ids, const struct id_part *p, const struct id_entry *slots, uint32_t n,
     struct id_list *l)

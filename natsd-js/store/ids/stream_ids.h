@@ -16,7 +16,9 @@ struct store_ids {
 	struct mono shed_at;
 	struct buf scratch;   /* the record that ids_copy.c has read last */
 	bool spill_failing;
-	bool dropped; /* some stream may have obsolete spill files to remove */
+	/* some stream may have files with dropped parts of its id hash table, which are to be
+	 * deleted */
+	bool dropped;
 };
 
 struct ids_erasure {
@@ -62,8 +64,8 @@ enum result stream_ids_prepare(struct stream *, int64_t time, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 enum result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct ids_job *);
-/* stream_ids_erase - the next checkpoint overwrites the entry of this message in the log.  stream_ids_erase_reserve comes
- * first; -1: no memory. */
+/* stream_ids_erase - has the next checkpoint overwrite this message's id in the stream's id files.
+ * stream_ids_erase_reserve - allocates for that beforehand.  -1: no memory. */
 int stream_ids_erase_reserve(struct stream *);
 /*
  * ids_record_is_being_erased - whether the record at this offset has an id that is being erased.
@@ -73,7 +75,7 @@ int stream_ids_erase_reserve(struct stream *);
 bool ids_record_is_being_erased(const struct ids *, const struct record_bytes *, size_t at, struct record *);
 void stream_ids_erase(struct stream *, uint64_t seq);
 void stream_ids_cut_done(struct stream *); /* call it once a checkpoint has captured the stream */
-/* Stream_ids_renew - has the next checkpoint move the log of message ids to a new file. */
+/* stream_ids_renew - has the next checkpoint move the log of message ids to a new file. */
 void stream_ids_renew(struct stream *);
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
@@ -82,8 +84,8 @@ void stream_ids_free(struct stream *);
 /* stream_ids_load_log - reads the id log into the hash tables, one slice for each call. */
 enum result stream_ids_load_log(struct stream *, struct err *);
 void stream_ids_forget(struct stream *); /* drops the hash tables; the log will be read again */
-/* stream_ids_record - journals and adds an id without a message.  With `promised`, a full disk does
- * not refuse it as it would a message. */
+/* stream_ids_record - adds a duplicate-detection id that comes without a message, and writes it to
+ * the journal.  A disk too full for messages refuses the id too, unless `promised` is set. */
 enum result stream_ids_record(struct stream *, const struct id_entry *, bool promised, struct err *);
 /* stream_ids_encode - appends the ids to `to`, as records for the end of the given file.  -1: no
  * memory. */

@@ -63,8 +63,11 @@ compaction_run(const struct stream *s, uint32_t at, uint64_t *bytes)
 	return (count);
 }
 
-/* Estimates the block's size after a rewrite.  The estimate exceeds half of the real size, so a
- * freshly rewritten block never qualifies for compaction. */
+/*
+ * Estimates the block's size after a rewrite without its removed messages.  A block is compacted at
+ * twice this size.  The estimate is always over half of the true result, so a rewritten block is
+ * not compacted again at once.
+ */
 static uint64_t
 needed_bytes(const struct block *b)
 {
@@ -73,7 +76,8 @@ needed_bytes(const struct block *b)
 	return (b->bytes + (uint64_t)b->live * RECORD_HEAD + block_numbers(b) / 4 + BLOCK_FIXED_BYTES);
 }
 
-/* The bytes by which a stream may exceed its allowed size: one block, divided among all streams. */
+/* The bytes by which a stream's files may exceed the threshold for compaction before they are
+ * compacted: the size of one block, divided among all streams. */
 static uint64_t
 slack(const struct store *store)
 {
@@ -98,8 +102,11 @@ block_compacted_bytes(const struct block *b)
 	return (b->live == block_numbers(b) ? b->len : MIN(b->len, live_bytes(b)));
 }
 
-/* On a full disk, a block may be worth rewriting even within allowed_bytes(): for small messages
- * that bound is generous, and can hide many removed ones. */
+/*
+ * Whether the disk is full and rewriting the block would free a good part of it.  The usual
+ * threshold, allowed_bytes(), allows for overhead per message, and so misses blocks of small
+ * messages of which many are removed.
+ */
 static bool
 is_worth_rewriting(const struct block *b)
 {
@@ -261,11 +268,13 @@ compaction_stage(struct store *store)
 
 	if (store->options.care_rate == 0)
 		return (RESULT_OK);
-	/* Ask for the checkpoint now: compaction may empty the write cache, so that none would be
-	 * due. */
+	/* Compaction runs just before a checkpoint, which writes its results.  Request that
+	 * checkpoint explicitly: compaction may drop the unwritten data that made it due. */
 	(void)store_cut_soon(store);
-	/* A new pass may copy about as much as was written.  That keeps pace with the writers,
-	 * since rewriting a block frees at least what it copies. */
+	/*
+	 * Before each checkpoint, compaction may copy about as many bytes as the write cache holds.
+	 * That keeps pace with new messages, since rewriting a block frees at least what it copies.
+	 */
 	if (pass->cut != store->cuts_begun + 1)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
 			.budget = MIN(MAX(store->blocks->tail_bytes, cache), space_cache_bytes(store)) };

@@ -22,7 +22,9 @@ struct compaction { /* the compaction state of one stream */
 	bool deferred; /* the pass left a block for later: no room, or a slow read */
 	bool unreadable;     /* a block could not be rewritten */
 	/*
-	 * Blocks with higher numbers wait for the next pass, so that this one ends; 0: not begun.
+	 * The stream's highest block number when its running compaction began; 0: none runs.  Newer
+	 * blocks are left for the next compaction, so that steady appends cannot keep this one
+	 * going.
 	 */
 	uint32_t last_block;
 	double packed_share; /* compressed size / plain size of its blocks; 0: not measured */

@@ -67,12 +67,13 @@ series_read(const struct stream *s, const struct series *x, struct series_bytes 
 	return (state);
 }
 
-/* ---- whether the last commit has its payloads ---- */
+/* ---- checking that the messages to which the last commit points are in their block files ---- */
 
 /*
- * With sync_interval, a crash may have left payloads only in the page cache, and the next commit
- * would declare them durable, so their file is synced.  A failure needs no handling: the next
- * checkpoint moves all replayed payloads to new files.
+ * During recovery, syncs a block file with messages for which the journal has only a location.
+ * With sync_interval, a crashed process may have left them in the page cache only, yet after the
+ * next commit they would count as durable.  A failed sync is ignored, since the next checkpoint
+ * copies all replayed messages to new files.
  */
 static void
 payloads_sync(struct stream *s, uint32_t block)

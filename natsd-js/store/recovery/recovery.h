@@ -11,29 +11,39 @@
 struct revival {
 	bool wanted; /* some stream may be offline, so its files should be tried again */
 	struct mono at;
-	/* The last offline streams whose trial read failed, and succeeded; 0: none. */
+	/*
+	 * A stream is offline if its files could not be read, and the read is retried periodically.
+	 * failed_uid is the stream whose retry failed last; the next retry takes the stream after
+	 * it.  readable_uid is a stream whose files can all be read again.  0: none.
+	 */
 	uint64_t failed_uid, readable_uid;
 };
 
 struct recovery {
 	struct revival revival;
-	struct seqset twins; /* the uids of folders whose streams have the name of another */
+	/* the uids of stream folders that hold a stream with the same account and name as another
+	 * folder */
+	struct seqset twins;
 	bool rotating; /* in the first store: the end of a key rotation is yet to be logged */
 	struct mono report_at;
 	bool catalogue_damaged, journal_damaged;
-	/* During replay: the message that the previous journal record marked as failed. */
+	/*
+	 * During replay: the stream and sequence from a STORE_J_FAILED record, by which earlier
+	 * releases noted a failed write of a message.  If that message's id follows, it is skipped.
+	 */
 	uint64_t failed_uid, failed_seq;
 };
 
 struct stream_recovery {
 	/*
-	 * The last commit and sequence of a damaged write to the state file (struct dropped_batch).
+	 * If the stream's state file ends in a damaged write: the commit number and the stream's
+	 * last sequence that the write was to record.  Recovery uses them to tell whether data is
+	 * lost.
 	 */
 	uint64_t dropped_commit, dropped_seq;
 	uint32_t synced_block; /* number of the block file that the replay has synced last */
-	/*
-	 * For an offline stream: the last file that a trial read has found readable; may be NULL.
-	 */
+	/* The files of a stream that could not be read are retried in the order of their names.
+	 * This is the last name that was read successfully; NULL: none yet. */
 	char *read_up_to;
 };
 

@@ -38,8 +38,11 @@ is_plain(struct str token)
 	    memchr(token.p, '>', token.n) == NULL);
 }
 
-/* Whether the subject has an empty token, as a subject transform can produce.  No filter matches
- * such a subject, so no filter may then seem to cover the whole stream. */
+/*
+ * Whether the subject has an empty token, as a subject transform can produce.  The stream's
+ * pattern, which summarises all its subjects, then becomes ">".  With a narrower pattern, a filter
+ * that misses this subject could seem to match every message.
+ */
 static bool
 has_empty_token(struct str subject)
 {

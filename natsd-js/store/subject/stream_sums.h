@@ -13,7 +13,8 @@
 struct stream_sums {
 	struct subjects subjects; /* the per-subject counts that are in memory */
 	struct pattern pattern;	  /* a wildcard subject that matches all of the stream's subjects */
-	bool doubtful;		  /* the counts are unreliable until `recount` ends */
+	/* the per-subject counts are unreliable until the messages have been counted anew */
+	bool doubtful;
 	struct recount recount;
 	bool skip; /* during replay: the subject index has the current change already */
 
@@ -22,11 +23,13 @@ struct stream_sums {
 	bool clear;	 /* the entries are invalid; the next write replaces them all */
 	uint64_t commit; /* the entries include all changes up to this commit; 0: unreliable */
 	/*
-	 * The commit that the stream's state file had reached, according to the index at opening.
+	 * The commit number of the stream's state file, as the subject index had recorded it when
+	 * the store opened.  If the state file itself has a lower number, it has lost its last
+	 * writes.
 	 */
 	uint64_t state_commit;
-	/* Batches of changed counts are numbered: the last that a checkpoint has captured, and the
-	 * last that was written to the index. */
+	/* Each checkpoint takes the changed per-subject counts as one numbered batch.  `cut` is the
+	 * last batch taken, and `landed` the last one written to the subject index. */
 	uint32_t cut, landed;
 	struct buf staged;    /* entries that are already encoded for the next checkpoint */
 	size_t staged_count;
@@ -146,9 +149,10 @@ void stream_sums_damaged(struct stream *); /* logs the damage of its index, and 
  */
 void store_sums_verify(struct store *);
 /*
- * stream_sums_backlog_reaches - whether the stream's unwritten index entries have reached this many quarters
- *	of their limit.  From half of it, it asks for a checkpoint.
- * stream_sums_wait - whether they have reached the limit.
+ * The number of a stream's changed subjects that wait to be written to the index is limited.
+ * stream_sums_backlog_reaches - whether that number has reached quarters/4 of the limit.  Also
+ *     requests a checkpoint once half of the limit is reached.
+ * stream_sums_wait - whether the limit is reached.
  */
 bool stream_sums_backlog_reaches(struct stream *, unsigned quarters);
 bool stream_sums_wait(struct stream *);

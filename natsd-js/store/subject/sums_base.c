@@ -19,8 +19,8 @@
 
 #define DATA "data.mdb"
 #define NEXT_DATA "data.new"
-/* This file grows by a byte at each opening, until base_good removes it.  Its size therefore counts
- * the crashes that a damaged LMDB file may have caused. */
+/* A damaged LMDB file can crash the process.  To count such crashes, the file of this name grows by
+ * a byte whenever the index is opened, and is removed once the index has proved usable. */
 #define LIVES "lives"
 #define KEY_HEAD 9u    /* a key begins with the stream's uid (8 bytes) and an enum tag */
 #define PAIR_BYTES 96u /* about what an entry takes in an LMDB page beyond its encoded size */
@@ -97,7 +97,7 @@ key_make(struct key_room *room, uint64_t uid, enum tag tag, struct str text)
 	return ((MDB_val){ .mv_size = KEY_HEAD + text.n, .mv_data = room->bytes });
 }
 
-/* The stream uid in a key; 0 for the head record, and for LMDB's own record of the `sums` table. */
+/* The stream uid in an LMDB key; 0 for the records that belong to no stream. */
 static uint64_t
 uid_of(const MDB_val *key)
 {
@@ -698,7 +698,8 @@ base_successor(struct sums_base *old, struct err *err)
 		(void)disk_unlink(b->disk, DISK_ROOT, DATA ".damaged");
 		base_publish(b);
 		b->is_good = old->is_good;
-		old->is_good = true; /* so that closing `old` does not reset the crash count */
+		/* Otherwise closing `old` would delete the file LIVES, which counts crashes. */
+		old->is_good = true;
 		return (b);
 	}
 	close_file(b);
