@@ -108,7 +108,7 @@ MUTANTS = [
     ("subjects that share a hash are counted as one", "natsd-js/store/find/find_count.c", " || !c->distinct)", ")", ["test_store_costs"]),
     ("place not in the check", "natsd-js/store/base/record.c", "\treturn (mix(uid", "\treturn (7); return (mix(uid", [DAMAGE, "test_store_parts"]),
     ("journal released before the files are written", "natsd-js/store/checkpoint/checkpoint.c",
-     "\tcut_seal(store);", "\tcut_seal(store);\n\tjournal_release(store->writer, store->checkpoint->commit);", [MODEL, DAMAGE]),
+     "\tcut_set_commit(store);", "\tcut_set_commit(store);\n\tjournal_release(store->writer, store->checkpoint->commit);", [MODEL, DAMAGE]),
     ("what a killed process left is trusted", "natsd-js/store/recovery/recover.c",
      "\tstream_resync(s);\n\tstream_replays(", "\tstream_replays(", [MODEL]),
     ("bytes not checked when read", "natsd-js/store/base/record.c", "if ((XXH3_64bits(p + RECORD_HASHED, r->bytes - RECORD_HASHED) ^ place) != r->check)",
