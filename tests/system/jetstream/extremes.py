@@ -74,6 +74,7 @@ def batch_larger_than_a_segment(js):
 
 @scenario(settings(), natsd_only=True)
 def batch_that_displaces_many(js):
+	js.timeout *= 4  # The roll-ups take seconds of CPU, which this server shares with dozens of others.
 	subjects = [f"s.{n}" for n in range(1000)]
 	for config, headers in (({"allow_rollup_hdrs": True}, {"Nats-Rollup": "sub"}), ({"max_bytes": 2100000}, {})):
 		js.stream(allow_atomic=True, storage="memory", **config)
