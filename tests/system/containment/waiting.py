@@ -588,6 +588,7 @@ def first_reads_wait(stalled):
 		turn_the_ring(b)
 		disk.set_stalled(False)
 		equal((base64.b64decode(got.next().json["message"]["data"]), ack.next().json["seq"]), (b"1", 101))
+		wait_until(lambda: not a.state("G")["first_ts"].startswith("0001"), "the end of the stalled read of G")
 		has(a.state("G"), first_seq=2, messages=50)
 		nothing_is_damaged(a)
 
