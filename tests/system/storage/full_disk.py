@@ -50,10 +50,11 @@ def fill(server):
 
 
 def fill_beside_the_reserve(server):
-	"""natsd-js is halted meanwhile, since it would give up its reserve to the filler at the first failed write."""
+	"""natsd-js is halted meanwhile, since it would give up its reserve to the filler at the first failed write.
+	The file of a reserve that was given up stays, and grows again in pieces."""
 	with frozen(server, "js"):
 		becomes(lambda: proc_stat(server.role("js"))[0], "T", 10, what="natsd-js to halt")
-		return (store_of(server) / "reserve").exists() and fill(server)
+		return real_bytes(store_of(server), "reserve") >= 2 << 20 and fill(server)
 
 
 @test(server=False, natsd_only=True)
@@ -165,7 +166,7 @@ def removals_cure_it(kind, reserve):
 			server.wait_log("the disk is full")
 			true(js.get("S", 1) == first, "a read")
 			for verb in "STREAM.PURGE.T", "STREAM.DELETE.U":
-				if kind == "btrfs" and "DELETE" in verb:  # it needs free space even to overwrite the journal
+				if kind == "btrfs" and (reserve or "DELETE" in verb):  # it needs free space even to overwrite the journal
 					wait_until(lambda: fill_beside_the_reserve(server), "a new reserve", every=0.05)
 				else:
 					fill(server)
