@@ -124,7 +124,22 @@ class Client:
 	def flush(self):
 		"""PING, then everything up to its PONG; what came before the PONG."""
 		self.send(b"PING\r\n")
-		return self.until(b"PONG\r\n")
+		return self._without_pings(self.until(b"PONG\r\n"))
+
+	def _without_pings(self, data):
+		"""Answers and removes the server's PINGs between messages; on a slow machine its first can come anywhere."""
+		if not self.auto_pong or b"\r\nPING\r\n" not in data:
+			return data
+		at = 0
+		while (end := data.find(b"\r\n", at)) >= 0:
+			line = data[at:end]
+			if line == b"PING":
+				data = data[:at] + data[end + 2:]
+				self.send(b"PONG\r\n")
+			else:
+				size = line.rpartition(b" ")[2]
+				at = end + 2 + (int(size) + 2 if line.startswith(MESSAGE_VERBS) and size.isdigit() else 0)
+		return data
 
 	# ---- receiving ----
 
