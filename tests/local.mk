@@ -21,7 +21,8 @@ include tests/attack/local.mk
 include tests/bench/local.mk
 
 AM_TESTS_ENVIRONMENT += NATSD_SANITIZED='$(SANITIZED_WORD)'; export NATSD_SANITIZED; \
-	CC='$(CC)'; export CC; builddir='$(abs_builddir)'; export builddir;
+	CC='$(CC)'; export CC; builddir='$(abs_builddir)'; export builddir; \
+	NATSD_SIDE_BY_SIDE=1; export NATSD_SIDE_BY_SIDE;
 if SANITIZED
 SANITIZED_WORD = yes
 else

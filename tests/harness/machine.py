@@ -1,10 +1,15 @@
-"""How busy the machine is, for the cases that measure a time."""
+"""How busy the machine is: when to start another case, and whether a time can be measured."""
 
+import os
 import threading
 import time
 
 from harness.checks import Failure, Skip
 from harness.processes import read_text
+
+# Set by make, which runs many files at once.  A test that runs another file does not pass it on.
+SIDE_BY_SIDE = bool(os.environ.pop("NATSD_SIDE_BY_SIDE", ""))
+RUNNABLE_PER_CPU = 3
 
 
 class Bystander(threading.Thread):
@@ -31,6 +36,24 @@ class Bystander(threading.Thread):
 			begin = time.monotonic()
 			self.over.wait(self.EVERY)
 			self.late = max(self.late, time.monotonic() - begin - self.EVERY)
+
+
+def _is_overloaded():
+	fields = read_text("/proc/loadavg").split()
+	return bool(fields) and int(fields[3].partition("/")[0]) - 1 > RUNNABLE_PER_CPU * os.cpu_count()
+
+
+def await_headroom(most):
+	"""Delays new work, by at most so many seconds, while threads queue for the processors.
+
+	More cases at once would finish no sooner, and each would come closer to the time limits of servers and clients.
+	"""
+	if not SIDE_BY_SIDE or not _is_overloaded():
+		return
+	end, calm = time.monotonic() + most, 0
+	while calm < 3 and time.monotonic() < end:
+		time.sleep(0.1)
+		calm = 0 if _is_overloaded() else calm + 1
 
 
 def contention():

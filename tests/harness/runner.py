@@ -20,7 +20,7 @@ import traceback
 from harness.checks import TIMEOUTS, Closed, Failure, Skip, seconds
 from harness.deaths import watched
 from harness.evidence import evidence
-from harness.machine import Bystander
+from harness.machine import Bystander, await_headroom
 from harness.server import Server, is_peer, server_binary
 
 WORKERS = (1, 2, 8)
@@ -191,9 +191,13 @@ def main():
 	runs = [(case, w) for case in _cases for w in case.variants()
 	        if not args.names or any(n in case.name for n in args.names)]
 	print(f"1..{len(runs)}\n# NATSD_SEED={SEED}", flush=True)
+	paced = 0
 	for number, (case, workers) in enumerate(runs, 1):
 		if LIMITED:
 			faulthandler.dump_traceback_later(seconds(HUNG_S), exit=True)
+		if time.monotonic() - paced > 0.1:  # not after a skip, or a scenario that has run already
+			await_headroom(15)
+			paced = time.monotonic()
 		counts[_run_one(case, workers, number)] += 1
 	print("# {pass} passed, {fail} failed, {skip} skipped".format_map(counts))
 	print(f"# {time.monotonic() - begin:.1f} s, with {sum(os.times()[:4]):.1f} s of CPU")

@@ -11,9 +11,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import TIMEOUTS, Bystander, Server, Skip, add, is_peer
 from harness.jetstream import JetStream, settings
+from harness.machine import await_headroom
 from harness.runner import announce_repeat, is_only_late
 
 Scenario = collections.namedtuple("Scenario", "name function config limits natsd_only")
+
+
+def _paced(scenarios):
+	for s in scenarios:
+		await_headroom(1)
+		yield s
 
 
 class Troupe:
@@ -44,7 +51,7 @@ class Troupe:
 		try:
 			with self.stage([first, *others]) as play:
 				with Bystander() as machine, ThreadPoolExecutor(self.at_once or 1 + len(others)) as pool:
-					own, *futures = [pool.submit(play, s) for s in (first, *others)]
+					own, *futures = [pool.submit(play, s) for s in _paced([first, *others])]
 				for s, future in zip(others, futures):
 					if machine.late >= Bystander.LONG and is_only_late(future.exception()):
 						announce_repeat(s.name, machine.late, future.exception())
