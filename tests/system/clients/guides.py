@@ -49,6 +49,8 @@ for i in $(seq $1); do ssh n$i systemctl stop natsd; done
 """
 USERS = {"root": 0, "_natsd": 991, "_natsjs": 992, "_natsraft": 993, "_natskeep": 994, "_natslookup": 995}
 ISOLATED = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"]
+# The guides keep the default time limits, and `nats` allows a login with its bcrypt hash 2 s.  Other tests must not use those up.
+PREFERRED = ["nice", "-n", "-8"]
 
 
 def commands(page, section=None):
@@ -94,10 +96,11 @@ def follow(script, count):
 			"PATH": f"{world}/bin:/usr/sbin:/usr/bin", "WORLD": folder, "HOME": folder, "SERVER": os.path.abspath(server_binary()),
 			"NATS_TIMEOUT": f"{seconds(30)}s"}
 		with open(world / "output", "w") as output:
-			status = subprocess.run([*ISOLATED, "timeout", str(seconds(120)), "sh", "-ec", MACHINES, "sh", str(count)], env=env,
-			                        stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False).returncode
+			status = subprocess.run([*PREFERRED, *ISOLATED, "timeout", str(seconds(120)), "sh", "-ec", MACHINES, "sh", str(count)],
+			                        env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False).returncode
 		logs = [path.read_text() for path in sorted(world.glob("n*/log.*"))]
-		equal(status, 0, "".join(log[-1500:] for log in logs) + (world / "output").read_text()[-3000:])
+		last = (world / "output").read_text().splitlines()[-30:]
+		equal(status, 0, "\n".join([*last[-2:], "-- output:", *last, "-- logs:", *(log[-1500:] for log in logs)]))
 		equal(re.findall(r".*(?:is back, life|Sanitizer|\[FTL\]).*", "".join(logs)), [], "crashes")
 
 
