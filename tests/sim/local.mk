@@ -1,13 +1,15 @@
 # natsd-raft: the simulator, the unit tests and the fuzz target
-RAFT_TESTS = tests/sim/test_sim tests/unit/natsd-raft/test_protocol tests/unit/natsd-raft/test_log \
+RAFT_TESTS = tests/sim/test_sim tests/sim/test_sim_space tests/unit/natsd-raft/test_protocol tests/unit/natsd-raft/test_log \
 	tests/fuzz/replay_raft
 check_PROGRAMS += $(RAFT_TESTS)
 TESTS += $(RAFT_TESTS)
 EXTRA_DIST += tests/unit/natsd-raft/log-v1
 
-tests_sim_test_sim_SOURCES = tests/sim/test_sim.c tests/sim/sim.h tests/sim/sim.c \
-	tests/sim/network.c tests/sim/oracle.c tests/sim/chaos.c
+RAFT_SIMULATOR = tests/sim/sim.h tests/sim/script.h tests/sim/sim.c tests/sim/network.c tests/sim/oracle.c tests/sim/chaos.c
+tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(RAFT_SIMULATOR)
 tests_sim_test_sim_LDADD = $(CHECK_LIBS) $(RAFT_LIBS)
+tests_sim_test_sim_space_SOURCES = tests/sim/test_sim_space.c $(RAFT_SIMULATOR)
+tests_sim_test_sim_space_LDADD = $(CHECK_LIBS) $(RAFT_LIBS)
 
 tests_unit_natsd_raft_test_protocol_SOURCES = tests/unit/natsd-raft/test_protocol.c
 tests_unit_natsd_raft_test_protocol_LDADD = $(CHECK_LIBS) $(RAFT_LIBS)
