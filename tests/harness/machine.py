@@ -10,6 +10,7 @@ from harness.processes import read_text
 # Set by make, which runs many files at once.  A test that runs another file does not pass it on.
 SIDE_BY_SIDE = bool(os.environ.pop("NATSD_SIDE_BY_SIDE", ""))
 RUNNABLE_PER_CPU = 3
+SAMPLE_S = 0.1
 
 
 class Bystander(threading.Thread):
@@ -48,11 +49,11 @@ def await_headroom(most):
 
 	More cases at once would finish no sooner, and each would come closer to the time limits of servers and clients.
 	"""
-	if not SIDE_BY_SIDE or not _is_overloaded():
+	if not SIDE_BY_SIDE or most < SAMPLE_S or not _is_overloaded():
 		return
 	end, calm = time.monotonic() + most, 0
 	while calm < 3 and time.monotonic() < end:
-		time.sleep(0.1)
+		time.sleep(SAMPLE_S)
 		calm = 0 if _is_overloaded() else calm + 1
 
 

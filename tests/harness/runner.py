@@ -191,14 +191,14 @@ def main():
 	runs = [(case, w) for case in _cases for w in case.variants()
 	        if not args.names or any(n in case.name for n in args.names)]
 	print(f"1..{len(runs)}\n# NATSD_SEED={SEED}", flush=True)
-	paced = 0
+	took = 5
 	for number, (case, workers) in enumerate(runs, 1):
+		await_headroom(min(4 * took, 30))  # in proportion, so that a file also ends on a machine that others overload
 		if LIMITED:
 			faulthandler.dump_traceback_later(seconds(HUNG_S), exit=True)
-		if time.monotonic() - paced > 0.1:  # not after a skip, or a scenario that has run already
-			await_headroom(15)
-			paced = time.monotonic()
+		began = time.monotonic()
 		counts[_run_one(case, workers, number)] += 1
+		took = time.monotonic() - began
 	print("# {pass} passed, {fail} failed, {skip} skipped".format_map(counts))
 	print(f"# {time.monotonic() - begin:.1f} s, with {sum(os.times()[:4]):.1f} s of CPU")
 	if counts["fail"]:
