@@ -120,7 +120,7 @@ visit_replica(struct trouble *t, const struct replica *r)
 
 	if (a == NULL || a->applied == NULL)
 		return;
-	if (r->group.status.leader == 0 && report_asset_fault(a) != NULL)
+	if ((r->group.status.leader == 0 && report_asset_fault(a) != NULL) || (r->group.status.state & GROUP_BLOCKED) != 0)
 		note(t, TROUBLE_NO_LEADER, NULL, REPLICA_FMT, REPLICA_ARG(r));
 	if (a->applied->group.desired.set)
 		return;

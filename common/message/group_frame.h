@@ -248,7 +248,10 @@ enum group_state { /* bits */
 	GROUP_LACKS_MEMORY = 1024,
 	/* The server is shutting down, so natsd-js should answer its clients and send STEP_DOWN. */
 	GROUP_LEAVING = 2048,
+	GROUP_BLOCKED = 4096, /* this server is elected but cannot serve, for the reason below */
 };
+#define GROUP_BLOCKED_TEXT "no majority has disk space for data that may have been acknowledged; " \
+	"start the absent servers, or free space on the full ones, for example by deleting a stream"
 
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */
 	PEER_MEMBER = 1,  /* the peer has a vote; without this bit it only replicates */

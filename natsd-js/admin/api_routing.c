@@ -263,11 +263,19 @@ refuse_missing(struct api_call *c, const struct asset *a)
 }
 
 static int
+refuse_offline(struct api_call *c, const struct asset *a, const char *why)
+{
+	return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE_REASON : API_CONSUMER_OFFLINE_REASON, why));
+}
+
+static int
 as_follower(struct api_call *c, const struct asset *a, const struct replica *r, bool info)
 {
 	bool diagnoses = info && diagnosis_is_asked(c->rq);
 	struct cluster *cl = c->js->cluster;
 
+	if (r != NULL && (r->group.status.state & GROUP_BLOCKED) != 0)
+		return (info && a->parent == NULL ? 0 : refuse_offline(c, a, GROUP_BLOCKED_TEXT));
 	if (r != NULL && (may_lead(c->rq, &r->group) || (!replica_has_log(r) && cl->current)) && r->failure == NULL) {
 		if (defer(c->rq))
 			return (stay_silent(c));
@@ -298,8 +306,7 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 	if (a == NULL || a->applied == NULL)
 		return (refuse_missing(c, a));
 	if (a->applied->unsupported != NULL && asset_is_here(a))
-		return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE_REASON :
-		    API_CONSUMER_OFFLINE_REASON, a->applied->unsupported));
+		return (refuse_offline(c, a, a->applied->unsupported));
 	if ((r = asset_replica(a)) != NULL && r->stream->offline != NULL)
 		return (refuse_later(c, API_STREAM_OFFLINE_REASON, r->stream->offline));
 	if (r != NULL && r->consumer != NULL && r->consumer->offline != NULL)

@@ -31,6 +31,8 @@ lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
 		return (!group_hears_leader(g) && diagnose(d, cause, 0, "The leader of the %s, " STR_FMT ", is silent, and %"
 		    PRIu32 " of its %" PRIu32 " servers are needed to elect another.", what, STR_ARG(leader_name(r)),
 		    g->status.quorum, g->status.size));
+	if ((g->status.state & GROUP_BLOCKED) != 0)
+		return (diagnose(d, cause, 0, "The %s waits: " GROUP_BLOCKED_TEXT ".", what));
 	peers_add(&live, r->cluster->self);
 	return (live.n < g->status.quorum && diagnose(d, cause, 0, "The %s needs %" PRIu32 " of its %" PRIu32
 	    " servers, and its leader reaches only %u.", what, g->status.quorum, g->status.size, live.n));

@@ -65,8 +65,7 @@ log_blockage(struct group *g)
 	if (g->blocked_term == g->raft->lead.blocked_term)
 		return;
 	g->blocked_term = g->raft->lead.blocked_term;
-	log_error("Raft group %s waits: no majority has disk space for an entry that may have been acknowledged. "
-	    "Start the absent members, or free space on the full ones, for example by deleting a stream", g->raft->name);
+	log_error("Raft group %s waits: " GROUP_BLOCKED_TEXT, g->raft->name);
 }
 
 /* ---- status reports to natsd-js ---- */
@@ -105,6 +104,8 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_LACKS_MEMORY;
 	if (groups_awaits_step_down(gs, g))
 		state |= GROUP_LEAVING;
+	if (raft_is_blocked(r))
+		state |= GROUP_BLOCKED;
 	return (state);
 }
 

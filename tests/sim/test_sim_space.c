@@ -108,8 +108,55 @@ START_TEST(a_blocked_leader_keeps_the_entries_of_an_earlier_term)
 	sim_start(leader);
 	sim_run(sim, 20000);
 	ck_assert_uint_lt(leader->raft->commit, index);
-	ck_assert_uint_eq(leader->raft->lead.blocked_term, leader->raft->term);
+	ck_assert(raft_is_blocked(leader->raft));
 	ck_assert_uint_gt(raft_entry(leader->raft, index)->size, 100000);
+}
+END_TEST
+
+static void
+start_two(int seed)
+{
+	sim = sim_new((uint64_t)seed, 2);
+	start_all();
+	second = &sim->servers[1 - leader->number];
+}
+
+START_TEST(one_of_two_members_testifies_that_an_entry_was_never_committed)
+{
+	start_two(_i);
+	second->host->free_bytes = 0;
+	propose_four_megabytes();
+	sim_crash(leader);
+	sim_start(leader);
+	sim_run(sim, 6000);
+	leader = sim_leader(sim);
+	commit_one();
+}
+END_TEST
+
+START_TEST(a_restored_member_cannot_testify)
+{
+	uint64_t index;
+	size_t copy;
+
+	start_two(_i);
+	copy = second->synced;
+	sim->proposal_bytes = 100000;
+	index = sim_propose(leader);
+	sim_run(sim, 100);
+	ck_assert_uint_eq(sim->commit, index);
+	sim_crash(leader);
+	sim_crash(second);
+	second->disk.len = copy;
+	sim_start(second);
+	second->host->free_bytes = 0;
+	sim_start(leader);
+	sim_run(sim, 20000);
+	ck_assert(raft_is_blocked(leader->raft));
+	second->host->free_bytes = UINT64_MAX;
+	sim_run(sim, 3000);
+	ck_assert(!raft_is_blocked(leader->raft));
+	ck_assert_uint_gt(raft_entry(second->raft, index)->size, 100000);
 }
 END_TEST
 
@@ -302,6 +349,8 @@ UNIT_MAIN("sim_space",
 	SCRIPT(a_burst_reaches_a_disk_no_faster_than_its_reserve_could_take_it);
 	SCRIPT(entries_that_no_majority_has_room_for_block_no_later_one);
 	SCRIPT(a_blocked_leader_keeps_the_entries_of_an_earlier_term);
+	SCRIPT(one_of_two_members_testifies_that_an_entry_was_never_committed);
+	SCRIPT(a_restored_member_cannot_testify);
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
 	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Another program fills the disks of a majority, and a burst of publishes arrives before any server has noticed."""
 
-from harness import add, equal, main, true, wait_until
+from harness import add, becomes, equal, main, true, wait_until
+from harness.problems import findings
 from harness.volumes import SmallCluster, fill_folder, real_bytes
 
 STOCK, STOCK_BYTES = 60, 400000
@@ -19,6 +20,14 @@ def stock_up(cluster, streams, replicas):
 		wait_until(lambda node=node: real_bytes(node.data, ".blk") > 0.95 * STOCK * STOCK_BYTES, "the blocks")
 		wait_until(lambda node=node: real_bytes(node.data / "natsd-raft", "reserve") < 5 << 20, "a reserve at rest", 60, 0.2)
 	return hosts
+
+
+def purge(js):
+	"""Returns "done", "blocked", or None for no reply or another error."""
+	reply = js.attempt("$JS.API.STREAM.PURGE.S", {"filter": "s.a"})
+	if not reply or reply.status:
+		return None
+	return "done" if "error" not in reply.json else "blocked" if "no majority has disk space" in reply.text else None
 
 
 def play(fills=(1, 2), size=200000, streams="S", replicas=3, crashes=(), stopped=None):
@@ -42,11 +51,11 @@ def play(fills=(1, 2), size=200000, streams="S", replicas=3, crashes=(), stopped
 				hosts[n].crash()
 			cluster.start(*(hosts[n] for n in crashes))
 			js = cluster.connect(hosts[0])
-
-		def is_purged():
-			reply = js.attempt("$JS.API.STREAM.PURGE.S", {"filter": "s.a"})
-			return reply and not reply.status and "error" not in reply.json
-		wait_until(is_purged, "the purge", 30)
+		# The absent member may have acknowledged the burst, unless the leader had time to remove it before the crash.
+		if crashes and stopped and wait_until(lambda: purge(js), "the purge, or a refusal with its cause", 30) == "blocked":
+			wait_until(lambda: "no_leader" in findings(hosts[0]), "the problem", 30, 0.2)
+			cluster.start(hosts[stopped])
+		becomes(lambda: purge(js), "done", what="the purge")
 		for name in streams:
 			wait_until(lambda name=name: "error" not in js.publish(name.lower() + ".after"), "publishing again", 30)
 		answered += replies.take(len(replies.queue))
@@ -66,6 +75,8 @@ CASES = {
 	"two_of_five_while_one_is_down": {"fills": (2, 3), "stopped": 4, "replicas": 5},
 	"three_of_five_and_the_leader_crashes": {"fills": (2, 3, 4), "crashes": (0,), "replicas": 5},
 	"the_leader_crashes": {"crashes": (0,)},
+	"the_leader_of_two_replicas_crashes": {"fills": (1,), "replicas": 2, "crashes": (0,), "size": 1000000},
+	"the_leader_crashes_while_a_member_is_down": {"fills": (1,), "stopped": 2, "crashes": (0,), "size": 1000000},
 	"all_servers_crash": {"crashes": (0, 1, 2), "size": 1000000},
 }
 for title, how in CASES.items():
