@@ -199,6 +199,8 @@ def main():
 		began = time.monotonic()
 		counts[_run_one(case, workers, number)] += 1
 		took = time.monotonic() - began
+		if LIMITED:  # the wait for headroom, or the clean-up, has its own time
+			faulthandler.dump_traceback_later(seconds(HUNG_S), exit=True)
 	print("# {pass} passed, {fail} failed, {skip} skipped".format_map(counts))
 	print(f"# {time.monotonic() - begin:.1f} s, with {sum(os.times()[:4]):.1f} s of CPU")
 	if counts["fail"]:
