@@ -15,7 +15,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SEED, equal, main, test, true
+from harness import SEED, equal, main, seconds, test, true
 from harness.cluster import LOST_SERVER, PATIENCE, Cluster, Session, chance, eventually, text_of
 from harness.jetstream import SECOND, becomes, in_batch
 from harness.topology import nats_server
@@ -23,6 +23,7 @@ from harness.topology import nats_server
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
 KINDS = os.environ.get("NATSD_FAULT_KINDS", "ddd")
 BURST = 4
+LOST_S = 3  # without a reply, after which increments count as lost
 QUEUES = ("WORK", "INTEREST")
 STREAMS = {
 	"PLAIN": {},
@@ -45,30 +46,47 @@ ASSETS = [*STREAMS, *COPIES, *(name + ".C" for name in QUEUES)]
 
 
 class Traffic:
-	"""One client that moves between the servers.  Each message has a number, and is sent once."""
+	"""One client that moves between the servers.  Each message has a number, and is sent once.
+
+	A counter takes one commit for each increment, so its next burst and the next move wait for its replies.
+	"""
 
 	def __init__(self, cluster):
 		self.cluster, self.chance, self.numbers = cluster, random.Random(SEED), itertools.count()
 		self.sent, self.stored, self.consumed = (collections.defaultdict(set) for _ in range(3))
 		self.publishing, self.ending = True, threading.Event()
+		self.increments, self.counted_at = set(), 0
 
 	def run(self):
 		while not self.ending.wait(0.05):
 			node = self.chance.choice(self.cluster.servers)
 			with contextlib.suppress(*LOST_SERVER), Session(node, "A") as js:
 				inbox = js.listen(f"replies.{next(self.numbers)}.*")
+				self.increments.clear()
 				for _ in range(5):
-					self.exchange(js, inbox, inbox.subject[:-1])
+					self.exchange(js, inbox, counts=not self.awaits_counter())
+				while self.awaits_counter():
+					self.exchange(js, inbox, counts=False)
 
-	def exchange(self, js, inbox, prefix):
+	def awaits_counter(self):
+		if time.monotonic() > self.counted_at + seconds(LOST_S):
+			self.increments.clear()
+		return bool(self.increments)
+
+	def exchange(self, js, inbox, counts):
+		prefix = inbox.subject[:-1]
 		if self.publishing:
 			for name in STREAMS:
-				self.publish(js, name, prefix)
+				if counts or name != "COUNTER":
+					self.publish(js, name, prefix)
 			js.post("$JS.API.STREAM.PURGE." + self.chance.choice(("LIMITED", "KEYS", "FULL")),
 			        self.chance.choice(({"keep": 15}, {"filter": "*.3"})), reply=prefix + "purge")
 		for name in QUEUES:
 			js.post(f"$JS.API.CONSUMER.MSG.NEXT.{name}.C", {"batch": 100, "no_wait": True}, reply=prefix + "pull")
 		while m := js.poll(inbox, 0.1):
+			if m.subject in self.increments:
+				self.increments.remove(m.subject)
+				self.counted_at = time.monotonic()
 			if m.reply:
 				self.consumed[m.subject.split(".")[0].upper()].add(int(m.text))
 				js.pub(m.reply, "")
@@ -82,6 +100,8 @@ class Traffic:
 			key, body, headers = self.chance.randrange(30), str(number).ljust(self.chance.randrange(500)), None
 			if name == "COUNTER":
 				key, body, headers = 0, "", {"Nats-Incr": "+1"}
+				self.increments.add(f"{prefix}{number}")
+				self.counted_at = time.monotonic()
 			elif name == "ATOMIC":
 				body, headers = str(numbers[-1]), in_batch(str(numbers[0]), place, "1" if place == BURST else None)
 			js.post(f"{name.lower()}.{key}", body, headers, f"{prefix}{number}")
