@@ -10,7 +10,14 @@ from harness.jetstream import becomes, code, seqs
 from harness.operate import refuses_to_start, reload
 from harness.web import raftz
 
-shared = Shared()
+
+class Patient(Cluster):
+	"""One case leaves 40 MB of replies unread during a restart."""
+
+	accounts = Cluster.accounts + "write_deadline: 120s\n"
+
+
+shared = Shared(Patient)
 case = shared.case
 
 
