@@ -63,9 +63,8 @@ def add_tenant(server, replicas):
 
 def expire(server):
 	"""Returns when the resolver would have removed a JWT without JetStream."""
-	end = int(time.time()) + 2
-	claims.push(server, claims.account(claims.A, limits=claims.JETSTREAM, iat=claims.ISSUED + 1, exp=end))
-	claims.push(server, claims.account(claims.B, exp=end))
+	claims.push(server, claims.account(claims.A, limits=claims.JETSTREAM, iat=claims.ISSUED + 1, exp=claims.soon()))
+	claims.push(server, claims.account(claims.B, exp=claims.soon()))
 	becomes(lambda: Path(server.dir, "jwt", claims.B.public + ".jwt").exists(), False, PATIENCE)
 
 

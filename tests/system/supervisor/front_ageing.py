@@ -70,10 +70,12 @@ def await_time(end):
 @test(server=False, natsd_only=True)
 def a_renewed_authority_closes_nothing():
 	"""Its old certificate expires too."""
-	life = 3 + seconds(2)
-	old, end = certs.make("root", None, AUTHORITY, end=life), time.time() + life
-	with installed(tls(authority=old)) as (server, files):
-		client = login(server, certs.make("device", old))
+	life, root = 3 + seconds(2), certs.make("root", None, AUTHORITY)
+	device = certs.make("device", root)
+	with installed(tls()) as (server, files):
+		old, end = certs.make("root", None, AUTHORITY, key=root.key, end=life), time.time() + life
+		reload(server, tls(authority=old))
+		client = login(server, device)
 		reload(server, tls(authority=certs.make("root", None, AUTHORITY, key=old.key)))
 		await_time(end)
 		for _ in range(2):
@@ -121,9 +123,12 @@ def only_a_revocation_closes_with_ocsp_peer():
 def an_expired_operator_closes_nothing():
 	with tempfile.TemporaryDirectory() as top, contextlib.ExitStack() as stack:
 		os.chmod(top, 0o777)
-		end, cases = claims.soon() + 2, []
+		cases = []
 		for resolver in ("MEMORY", f'{{ type: full, dir: "{top}/jwt" }}'):
-			server, files = stack.enter_context(installed(claims.config(account(A), resolver=resolver, exp=end)))
+			server, files = stack.enter_context(installed("", start=False))
+			end = claims.soon() + 4  # with time for the start
+			server.configure(claims.config(account(A), resolver=resolver, exp=end))
+			server.start()
 			cases.append((server, files, claims.login(server, user(A))))
 		await_time(end)
 		for server, files, client in cases * 2:

@@ -357,12 +357,12 @@ def a_callout_that_comes_or_goes_keeps_leaf_nodes():
 
 @test(server=False, natsd_only=True)
 def leaf_connections_outlast_their_operators_jwt():
-	end, far = claims.soon(), RawHub()
+	end, far = claims.soon() + 5, RawHub()  # with time for the start and three links
 	text = claims.config(claims.account(claims.A), exp=end) + block(remote(far, f"account: {claims.A.public}"), listen=True)
 	with start(text + ALONE) as hub:
 		dialled, accepted, route = far.accept().greet().admit(), signed(hub, jwt=claims.user(claims.A)), peer(hub)
 		accepted.tell("LS+ a")
-		wait_until(lambda: time.time() > end + 1, "the expiry")
+		wait_until(lambda: time.time() > end + 1, "the expiry", 30, every=0.1)
 		hand_over(hub, 3, audit=True)
 		for link in (dialled, accepted):
 			link.flush()
