@@ -141,14 +141,14 @@ def publishers_wait_while_the_link_catches_up(hub):
 		sending.result()
 
 
-@test(config=leaves.listener() + HASTY + 'ping_interval: "300ms"', http=True, natsd_only=True)
+@test(config=leaves.listener() + HASTY + 'ping_interval: "1s"', http=True, natsd_only=True)
 def a_held_publisher_is_not_stale(hub):
 	"""Its PONG would wait behind its messages."""
 	leaf, publisher = pausing_leaf(hub), Client(hub, QUIET)
 	with ThreadPoolExecutor(1) as pool:
 		sending = pool.submit(flood, publisher)
 		wait_until(lambda: page(hub, "varz")["stalled_clients"] > 0, "a full link", 30)
-		await_seconds(1.5)
+		await_seconds(5)
 		leaf.close()
 		sending.result()
 	publisher.flush()
