@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import functools
 import sys
 
 import nats
@@ -12,6 +13,7 @@ from nats.js.api import StorageType
 from nats.js.errors import KeyWrongLastSequenceError
 
 WAIT = 20
+connect = functools.partial(nats.connect, connect_timeout=WAIT)
 
 
 async def settle(client):
@@ -22,7 +24,7 @@ async def settle(client):
 
 
 async def publish(url):
-	a, b = await nats.connect(url), await nats.connect(url)
+	a, b = await connect(url), await connect(url)
 	sub = await b.subscribe("greet.*")
 	await settle(b)
 	for i in range(1000):
@@ -37,7 +39,7 @@ async def publish(url):
 
 
 async def request(url):
-	a, b = await nats.connect(url), await nats.connect(url)
+	a, b = await connect(url), await connect(url)
 
 	async def answer(m):
 		await m.respond(b"re:" + m.data)
@@ -56,13 +58,13 @@ async def request(url):
 
 
 async def queue(url):
-	a = await nats.connect(url)
+	a = await connect(url)
 	counts = [0] * 4
 
 	async def member(i):
 		async def count(m):
 			counts[i] += 1
-		c = await nats.connect(url)
+		c = await connect(url)
 		await c.subscribe("jobs", queue="q", cb=count)
 		await settle(c)
 		return c
@@ -80,7 +82,7 @@ async def queue(url):
 
 
 async def headers(url):
-	a, b = await nats.connect(url), await nats.connect(url)
+	a, b = await connect(url), await connect(url)
 	sub = await b.subscribe("h")
 	await settle(b)
 	await a.publish("h", b"body", headers={"Key": "one", "Other": "two words"})
@@ -91,7 +93,7 @@ async def headers(url):
 
 
 async def drain(url):
-	a, b = await nats.connect(url), await nats.connect(url)
+	a, b = await connect(url), await connect(url)
 	seen = []
 
 	async def take(m):
@@ -118,8 +120,8 @@ async def reconnect(url):
 
 	async def ignore(e):
 		pass
-	nc = await nats.connect(url, reconnect_time_wait=0.02, max_reconnect_attempts=-1,
-	                        reconnected_cb=on_back, error_cb=ignore)
+	nc = await connect(url, reconnect_time_wait=0.02, max_reconnect_attempts=-1,
+	                   reconnected_cb=on_back, error_cb=ignore)
 	sub = await nc.subscribe("again")
 	await nc.flush()
 	print("READY", flush=True)
@@ -132,7 +134,7 @@ async def reconnect(url):
 
 async def jetstream(url):
 	"""Streams in memory, pulled and pushed; keys and values on top of them."""
-	nc = await nats.connect(url)
+	nc = await connect(url)
 	js = nc.jetstream()
 	await js.add_stream(name="S", subjects=["s.*"], storage=StorageType.MEMORY)
 	for i in range(200):
@@ -172,7 +174,7 @@ async def restarts(url):
 	async def on_error(error):
 		errors.append(error)
 
-	nc = await nats.connect(url, allow_reconnect=False, error_cb=on_error)
+	nc = await connect(url, allow_reconnect=False, error_cb=on_error)
 	stop = await nc.subscribe("stop")
 	js = nc.jetstream(timeout=WAIT)
 	await js.add_stream(name="PY", subjects=["py"], storage=StorageType.MEMORY)
