@@ -182,7 +182,7 @@ def two_clusters_become_one():
 		for n in n1 n2 n3 n4 n5; do
 			wait_for $n
 			until ssh $n curl -fs http://127.0.0.1:8222/metrics | grep 'cause="foreign_cluster"} 1'; do sleep 0.5; done
-			grep -q 'does not merge' $WORLD/$n/log.*
+			until grep -q 'does not merge' $WORLD/$n/log.*; do sleep 0.2; done
 		done
 		app --server tls://n4 publish --jetstream parcels 'while apart'
 		[ "$(app stream ls --names) $(app --server tls://n4 stream ls --names)" = 'ORDERS PARCELS' ]

@@ -137,8 +137,8 @@ def three_servers():
 
 
 def leader_of_messages(server):
-	streams = (s for account in page(server, "jsz?streams=1")["account_details"] for s in account.get("stream_detail", []))
-	return next(s["cluster"].get("leader") for s in streams if s["name"] == "$MQTT_msgs")
+	streams = (s for account in page(server, "jsz?streams=1").get("account_details", []) for s in account.get("stream_detail", []))
+	return next((s["cluster"].get("leader") for s in streams if s["name"] == "$MQTT_msgs"), None)
 
 
 @test(server=False, natsd_only=True)

@@ -4,7 +4,7 @@
 import shutil
 import subprocess
 
-from harness import equal, main, test, true
+from harness import equal, main, test
 from harness.cluster import ACCOUNTS, META, PATIENCE, Cluster, Session, eventually, text_of
 from harness.jetstream import becomes, code
 from harness.web import metrics, page
@@ -36,6 +36,7 @@ def begin(c):
 	c.js.consumer()
 	c.js.fill(3)
 	c.agreed_state()
+	c.agreed_state("S.C")
 
 
 def adopt(c, node):
@@ -87,7 +88,7 @@ def the_newest_of_three_restored_disks_is_set_aside():
 		c.js.store("s.a", body="after the restore")
 		c.start(newest)
 		newest.wait_log("is set aside as an orphan", timeout=PATIENCE)
-		true(newest.health() != "ok", "/healthz passes")
+		eventually(lambda: newest.health() != "ok", "a failing health check")
 		equal(texts(c), ["0", "1", "2", "after the restore"])
 		newest.finish()
 		newest.configure(ACCOUNTS + "jetstream { store_dir: data }")
@@ -163,7 +164,7 @@ def each_survivor_shows_which_copy_is_the_fullest():
 		fullest, behind, *lost = c.servers
 		c.js.stream(num_replicas=5)
 		c.js.fill(3)
-		becomes(lambda: behind.copy_of()["messages"], 3, PATIENCE)
+		equal(c.agreed_state(count=5)["messages"], 3)
 		behind.finish()
 		for _ in range(20):
 			c.js.store("s.a")
@@ -214,12 +215,12 @@ def an_evacuated_server_gets_its_replica_back_after_a_restart():
 		other, _, evacuated = c.servers
 		c.system.api("SERVER.EVACUATE", {"peer": evacuated.name})
 		becomes(evacuated.copy_of, None, PATIENCE)
-		equal(problems(other, "too_few_replicas"), 1)
+		becomes(lambda: problems(other, "too_few_replicas"), 1, PATIENCE)
 		evacuated.finish()
 		c.recover()
 		equal(c.agreed_state()["messages"], 3)
 		c.hosts("S.C")
-		equal(problems(other, "too_few_replicas"), 0)
+		becomes(lambda: problems(other, "too_few_replicas"), 0, PATIENCE)
 
 
 @case

@@ -93,7 +93,7 @@ def the_source_goes_only_when_the_member_has_its_streams():
 		for node in c.servers[:2]:
 			node.finish()
 		c.start(member)
-		contains(member.log(), "natsd-store remove-source")
+		member.wait_log("natsd-store remove-source")
 		contains(tool("remove-source", member.data).stderr, "nothing was removed: natsd has not fetched")
 		c.recover()
 		member.wait_log("has fetched the streams")
