@@ -138,7 +138,7 @@ async def jetstream(url):
 	js = nc.jetstream()
 	await js.add_stream(name="S", subjects=["s.*"], storage=StorageType.MEMORY)
 	for i in range(200):
-		assert (await js.publish("s.%d" % (i % 2), b"%d" % i)).seq == i + 1
+		assert (await js.publish(f"s.{i % 2}", b"%d" % i)).seq == i + 1
 	pull = await js.pull_subscribe("s.*", durable="d")
 	for start in range(0, 200, 50):
 		for i, m in enumerate(await pull.fetch(50, timeout=WAIT)):
