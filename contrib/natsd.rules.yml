@@ -116,7 +116,7 @@ groups:
         labels: {severity: warning, cause: no_leader}
         annotations:
           summary: "{{ $labels.instance }}: There is no leader for [...]."
-          description: "Bring back a majority of its servers; recovery.md has the steps if they are lost. The status page has the names."
+          description: "A majority of its servers must run and have disk space; recovery.md has the steps if they are lost. The status page has the names."
       - alert: NatsdDegraded
         expr: natsd_problems{cause="stream_unreachable"} > 0
         for: 2m

@@ -8,10 +8,12 @@
  *	an entry of its own term	is beyond its commit index;
  *	one of an earlier term		is also missing on a majority of members that have lost no data.
  *					Those could just as well have elected a leader without it.
- *					Half of the members suffice if they have run since before it was made.
+ *
+ * Half of the members, such as one of two, prove nothing: one of them may have been restored from an
+ * older disk, or the earlier leader may have committed without it while it was removing that member.
  *
  * Otherwise the entry stays, and the group is *blocked* until it gets disk space or an absent member.
- * natsd-js then refuses the group's requests with that reason.
+ * natsd-js then refuses the group's API requests with that reason.
  */
 #include "config.h"
 
@@ -34,17 +36,13 @@ accepts_entries(const struct raft *g, const struct raft_peer *p, uint64_t unused
 }
 
 static bool
-no_majority_had(const struct raft *g, const struct wire_members *members, uint64_t index)
+majority_lacks(const struct raft *g, const struct wire_members *members, uint64_t index)
 {
-	uint32_t size = MAX(members->size, members->count), lacking = 0, witnesses = 0;
+	uint32_t lacking = 0;
 
-	FOR_PEERS(p, g) {
-		if (!wire_members_has(members, p->id) || !refuses(p) || p->refusal.index > index)
-			continue;
-		lacking += p->refusal.absence != ABSENCE_IN_DOUBT;
-		witnesses += p->refusal.absence == ABSENCE_WITNESSED;
-	}
-	return (2 * lacking > size || 2 * witnesses >= size);
+	FOR_PEERS(p, g)
+		lacking += wire_members_has(members, p->id) && refuses(p) && p->refusal.index <= index && !p->refusal.in_doubt;
+	return (lacking > MAX(members->size, members->count) / 2);
 }
 
 /* Members that an operator has since removed without a majority may have committed the entry. */
@@ -59,7 +57,7 @@ was_never_committed(const struct raft *g, uint64_t index)
 		return (true);
 	(void)members_at(g, index, &then);
 	members_now(g, &now);
-	return (no_majority_had(g, &then, index) && no_majority_had(g, &now, index));
+	return (majority_lacks(g, &then, index) && majority_lacks(g, &now, index));
 }
 
 struct wire_point
@@ -93,12 +91,12 @@ raft_is_blocked(const struct raft *g)
 void
 blockage_note_peer_full(struct raft *g, struct raft_peer *p, const struct wire_signal *s)
 {
-	if (s->index <= p->match || s->index > g->log.last.index || s->value > ABSENCE_WITNESSED)
+	if (s->index <= p->match || s->index > g->log.last.index)
 		return;
 	if (s->index != p->refusal.index)
 		p->refusal.since = g->host->now;
 	p->refusal.index = s->index;
-	p->refusal.absence = (enum wire_absence)s->value;
+	p->refusal.in_doubt = s->value != 0;
 	if (s->index <= g->commit) { /* a snapshot takes the follower past a committed entry */
 		g->lead.snapshot_wanted |= s->index > g->snapshot->at.index;
 		return;

@@ -69,14 +69,6 @@ holds_other_entry(const struct raft *g, const struct wire_append *a)
 	return (e != NULL && e->term == a->term && !str_eq(raft_entry_items(e), a->items));
 }
 
-static enum wire_absence
-absence_of(const struct raft *g, const struct wire_append *a)
-{
-	if (g->doubt)
-		return (ABSENCE_IN_DOUBT);
-	return (g->level_term == a->term ? ABSENCE_WITNESSED : ABSENCE_ON_DISK);
-}
-
 /* Stores the append's entry if possible.  Returns whether our log now equals the leader's up to the
  * end of this append. */
 static bool
@@ -95,7 +87,7 @@ store(struct raft *g, const struct wire_append *a)
 			return (false);
 		if (space_admits(g, a) == SPACE_REFUSE) {
 			remote_signal(g, members_find(g, g->leader),
-			    (struct wire_signal){ .type = SIGNAL_NO_ROOM, .index = end.index, .value = absence_of(g, a) });
+			    (struct wire_signal){ .type = SIGNAL_NO_ROOM, .index = end.index, .value = g->doubt });
 			return (false);
 		}
 		entries_truncate(g, a->previous.index);
@@ -360,7 +352,6 @@ take_broadcast(struct raft *g, const struct wire_append *a, struct str reply, bo
 			remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->commit });
 		return;
 	}
-	g->level_term = g->term;
 	follower_end_catchup(g);
 	/* A natsd leader tells us when we have recovered all lost entries.  A nats-server does not,
 	 * so having caught up must suffice. */

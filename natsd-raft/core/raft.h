@@ -157,7 +157,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	struct { /* the peer's latest report that it has no disk space for an entry */
 		uint64_t index; /* of that entry; 0: there was no report */
 		int64_t since;	/* when the peer first reported that index */
-		enum wire_absence absence;
+		bool in_doubt;	/* the peer may have had the entry and lost it */
 	} refusal;
 	struct raft_feed *feed; /* the catch-up that we are sending to the peer; NULL: none */
 };
@@ -298,8 +298,6 @@ struct raft {
 	/* The commit index in the leader's last broadcast, even if we ignored its entry. */
 	uint64_t leader_commit;
 	int64_t leader_commit_at; /* when leader_commit last changed */
-	/* The latest term in which our log has been level with the leader's since our start; 0: none. */
-	uint64_t level_term;
 
 	struct {
 		uint64_t token; /* identifies replies to the running pre-vote; 0: none runs */

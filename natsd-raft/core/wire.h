@@ -196,15 +196,9 @@ enum {
 	SIGNAL_SAME_LINEAGE = 13,
 	/* Sent before each keep-alive while the sender's disk has no room for new messages. */
 	SIGNAL_FULL = 14,
-	/* A follower's disk has no room for the entry at `index`.  value: enum wire_absence. */
+	/* A follower's disk has no room for the entry at `index`.  value: 1 if that follower may
+	 * have lost entries, else 0. */
 	SIGNAL_NO_ROOM = 15,
-};
-
-/* What a follower that lacks an entry knows about whether it ever acknowledged that entry. */
-enum wire_absence {
-	ABSENCE_ON_DISK = 0,   /* its log looks intact, but could have been restored from an older copy */
-	ABSENCE_IN_DOUBT = 1,  /* it may have had the entry and lost it */
-	ABSENCE_WITNESSED = 2, /* it has been running since before the entry was made */
 };
 
 struct wire_signal {

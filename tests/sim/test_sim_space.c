@@ -121,20 +121,7 @@ start_two(int seed)
 	second = &sim->servers[1 - leader->number];
 }
 
-START_TEST(one_of_two_members_testifies_that_an_entry_was_never_committed)
-{
-	start_two(_i);
-	second->host->free_bytes = 0;
-	propose_four_megabytes();
-	sim_crash(leader);
-	sim_start(leader);
-	sim_run(sim, 6000);
-	leader = sim_leader(sim);
-	commit_one();
-}
-END_TEST
-
-START_TEST(a_restored_member_cannot_testify)
+START_TEST(an_entry_that_one_of_two_members_lacks_is_kept)
 {
 	uint64_t index;
 	size_t copy;
@@ -349,8 +336,7 @@ UNIT_MAIN("sim_space",
 	SCRIPT(a_burst_reaches_a_disk_no_faster_than_its_reserve_could_take_it);
 	SCRIPT(entries_that_no_majority_has_room_for_block_no_later_one);
 	SCRIPT(a_blocked_leader_keeps_the_entries_of_an_earlier_term);
-	SCRIPT(one_of_two_members_testifies_that_an_entry_was_never_committed);
-	SCRIPT(a_restored_member_cannot_testify);
+	SCRIPT(an_entry_that_one_of_two_members_lacks_is_kept);
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
 	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);

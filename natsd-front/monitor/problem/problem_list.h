@@ -49,7 +49,7 @@
 	    "Check its disk, its load and the network.") \
 	P(NO_LEADER, "no_leader", WARNING, "NatsdDegraded", 2, MAY_PASS, \
 	    "There is no leader for {}.", \
-	    "Bring back a majority of its servers; recovery.md has the steps if they are lost.") \
+	    "A majority of its servers must run and have disk space; recovery.md has the steps if they are lost.") \
 	P(STREAM_UNREACHABLE, "stream_unreachable", WARNING, "NatsdDegraded", 2, MAY_PASS, \
 	    "No server of {} is running.", \
 	    "Start its server, or delete the stream and restore a backup. More replicas prevent this.") \

@@ -24,7 +24,7 @@ def stock_up(cluster, streams, replicas):
 
 def purge(js):
 	"""Returns "done", "blocked", or None for no reply or another error."""
-	reply = js.attempt("$JS.API.STREAM.PURGE.S", {"filter": "s.a"})
+	reply = js.attempt("$JS.API.STREAM.PURGE.S", {"filter": "s.a"}, timeout=3)
 	if not reply or reply.status:
 		return None
 	return "done" if "error" not in reply.json else "blocked" if "no majority has disk space" in reply.text else None
@@ -51,10 +51,14 @@ def play(fills=(1, 2), size=200000, streams="S", replicas=3, crashes=(), stopped
 				hosts[n].crash()
 			cluster.start(*(hosts[n] for n in crashes))
 			js = cluster.connect(hosts[0])
-		# The absent member may have acknowledged the burst, unless the leader had time to remove it before the crash.
-		if crashes and stopped and wait_until(lambda: purge(js), "the purge, or a refusal with its cause", 30) == "blocked":
+		# The burst may have been acknowledged, unless the leader had time to remove it before the crash.
+		may_block = crashes and (stopped or replicas == 2)
+		if may_block and wait_until(lambda: purge(js), "the purge, or a refusal with its cause", 30) == "blocked":
 			wait_until(lambda: "no_leader" in findings(hosts[0]), "the problem", 30, 0.2)
-			cluster.start(hosts[stopped])
+			if stopped:
+				cluster.start(hosts[stopped])
+			else:
+				(hosts[1].data / "filler").unlink()
 		becomes(lambda: purge(js), "done", what="the purge")
 		for name in streams:
 			wait_until(lambda name=name: "error" not in js.publish(name.lower() + ".after"), "publishing again", 30)
