@@ -16,8 +16,9 @@
 #define WINDOW_MEMORY_PARTS 128u
 /* Disk space left to natsd-js for rewriting a block of messages, in journal segments. */
 #define SPARED_SEGMENTS 6u
-/* Time that natsd-js gets to hand over its groups at a shutdown or in lame duck mode. */
+/* Time that natsd-js gets to hand over its groups at a shutdown, and in lame duck mode. */
 #define STEP_DOWN_MS 1200
+#define LAME_DUCK_STEP_DOWN_MS 5000
 #define SPACE_MS 100
 #define SPACE_PART 64u /* measure the free space again once 1/64 of it was written */
 /* The journal is sized as if at least this many bytes were free. */
@@ -198,6 +199,7 @@ disk_hangs(struct groups *gs, struct err *e)
 static void
 check_leaving(struct groups *gs)
 {
+	int64_t limit = hub_shuts_down(gs->hub) ? STEP_DOWN_MS : LAME_DUCK_STEP_DOWN_MS;
 	enum leaving before = gs->leaving;
 	struct group *g;
 
@@ -205,7 +207,7 @@ check_leaving(struct groups *gs)
 		gs->leaving = LEAVING_THROUGH_JS;
 		gs->leaving_since = gs->host->now;
 	}
-	if (gs->leaving == LEAVING_THROUGH_JS && (gs->host->now - gs->leaving_since >= STEP_DOWN_MS || hub_has_ended(gs->hub, ROLE_JS)))
+	if (gs->leaving == LEAVING_THROUGH_JS && (gs->host->now - gs->leaving_since >= limit || hub_has_ended(gs->hub, ROLE_JS)))
 		gs->leaving = LEAVING_AT_ONCE;
 	if (gs->leaving != before)
 		TAILQ_FOREACH(g, &gs->all, link)

@@ -5,7 +5,7 @@ import collections
 import signal
 import time
 
-from harness import LONG, Skip, add, equal, true
+from harness import LONG, Skip, add, equal, true, wait_until
 from harness.cluster import Shared
 
 WINDOW = 32
@@ -111,6 +111,27 @@ def answers_all_without_the_preferred_successor(c):
 	equal(unanswered, 0, "publishes without a reply")
 
 
+def answers_all_after_a_pause_of_jetstream(c):
+	"""Lame duck mode waits longer than a shutdown for a natsd-js that is busy."""
+	c.js.stream()
+	leader, other, _ = c.hosts()
+	publisher, elected = Publisher(c.connect(other)), count_elections(c, leader)
+	publish_until([publisher], lambda: publisher.outcomes["stored"] > WINDOW)
+	equal(settle([publisher]), 0)
+	leader.signal_role("js", signal.SIGSTOP)
+	publisher.send()
+	publisher.js.flush()
+	leader.signal(signal.SIGUSR2)
+	time.sleep(1.5)
+	leader.signal_role("js", signal.SIGCONT)
+	unanswered = settle([publisher])
+	wait_until(lambda: count_elections(c, leader) > elected, "the next leader", 30)
+	leader.crash()
+	c.recover()
+	equal(unanswered, 0, "publishes without a reply")
+
+
+add("lame_duck_with_a_busy_jetstream", lambda: shared.play(answers_all_after_a_pause_of_jetstream), server=False, natsd_only=True)
 add("step_down_to_a_stopped_server", lambda: shared.play(answers_all_without_the_preferred_successor),
     server=False, natsd_only=True)
 for how, replicas in ("stop", 3), ("stop", 1), ("lame_duck", 3), ("step_down", 3):
