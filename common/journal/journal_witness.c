@@ -36,14 +36,24 @@ witness_read(struct journal *j, struct err *err)
 	return (0);
 }
 
+/* The name is synced, because a reserve that has this file as its guard cannot be used without it. */
+static void
+create(struct journal *j)
+{
+	if ((j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_CREATE)) >= 0)
+		(void)disk_sync(j->disk, j->dir);
+	else if (errno == EEXIST)
+		j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_WRITE);
+}
+
 void
 witness_write(struct journal *j)
 {
 	uint8_t bytes[WITNESS_BYTES];
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
-	if (j->witness < 0 && (j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_CREATE)) < 0 && errno == EEXIST)
-		j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_WRITE);
+	if (j->witness < 0)
+		create(j);
 	wr_u64(&out, j->number);
 	wr_u64(&out, check_of(j->number));
 	if (j->witness >= 0)

@@ -142,12 +142,14 @@ resize_open_file(struct reserve *r, int handle, uint64_t bytes)
 	return (reached == size && size < bytes ? fail_with(error) : 0);
 }
 
+/* New names are synced: after a power cut, a full disk would have no room to make them again. */
 static int
 resize(struct reserve *r, uint64_t bytes)
 {
 	int handle = disk_open(r->below, r->top, RESERVE_FILE, DISK_WRITE), result;
+	bool is_new = handle < 0 && errno == ENOENT;
 
-	if (handle < 0 && errno == ENOENT) {
+	if (is_new) {
 		r->bytes = 0;
 		handle = disk_open(r->below, r->top, RESERVE_FILE, DISK_CREATE);
 	}
@@ -155,7 +157,7 @@ resize(struct reserve *r, uint64_t bytes)
 	disk_close(r->below, handle);
 	if (result == 0 && bars_by_folder(r) && disk_mkdir(r->below, r->top, BAR_FOLDER) != 0 && errno != EEXIST)
 		return (-1);
-	return (result);
+	return (result == 0 && is_new ? disk_sync(r->below, r->top) : result);
 }
 
 /* The readers' lock is released while resizing: an unused reserve holds nothing that they read. */
