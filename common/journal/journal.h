@@ -244,6 +244,8 @@ unsigned journal_free_segments(const struct journal *);
 void journal_use_last(struct journal *, bool);
 void journal_leave_free(struct journal *, uint64_t bytes);
 uint64_t journal_bytes(const struct journal *);
+/* The room in its unused files.  Each counts with the smallest size, since a restart wastes the rest of a segment. */
+uint64_t journal_spare_bytes(const struct journal *);
 unsigned journal_faults(const struct journal *);
 uint64_t journal_wipe(struct journal *);
 uint64_t journal_wiped(const struct journal *);

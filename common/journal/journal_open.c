@@ -29,6 +29,15 @@ size_found(const struct journal *j)
 	return (segment_size_for(j, largest));
 }
 
+/* The journal then keeps all its files, since it could not make them again. */
+static bool
+disk_is_full(const struct journal *j)
+{
+	uint64_t room;
+
+	return (disk_space(j->disk, j->dir, &room) == 0 && room < segment_size_for(j, 0));
+}
+
 struct journal *
 journal_open(struct disk *disk, int dir, const struct journal_options *options,
     const struct journal_replay *replay, struct err *err)
@@ -63,7 +72,8 @@ journal_open(struct disk *disk, int dir, const struct journal_options *options,
 	while (j->id == 0 && !options->read_only)
 		if (getrandom(&j->id, sizeof(j->id), 0) != sizeof(j->id))
 			j->id = 0;
-	j->size = size_found(j);
+	j->no_room = disk_is_full(j);
+	j->size = j->no_room ? segment_size_for(j, 0) : size_found(j);
 	segment_count_free(j);
 	return (j);
 }

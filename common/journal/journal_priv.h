@@ -146,7 +146,7 @@ struct journal {
 	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments, faults;
-	_Atomic uint64_t bytes;
+	_Atomic uint64_t bytes, spare_bytes;
 	_Atomic uint64_t leave_free;
 	_Atomic bool mark, trim, frugal, use_last, upkeep;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */

@@ -63,10 +63,11 @@ void
 segment_count_free(struct journal *j)
 {
 	unsigned files = 0, free_files = 0;
-	uint64_t bytes = 0;
+	uint64_t bytes = 0, spare_bytes = 0;
 
 	for (unsigned i = 0; i < j->segment_count; i++) {
 		bytes += j->segments[i].state != SEGMENT_NONE ? j->segments[i].bytes : 0;
+		spare_bytes += j->segments[i].state == SEGMENT_FREE ? segment_size_for(j, 0) : 0;
 		if (is_too_small(j, &j->segments[i]))
 			continue;
 		files += j->segments[i].state != SEGMENT_NONE;
@@ -76,6 +77,7 @@ segment_count_free(struct journal *j)
 		free_files += j->options.segments - files;
 	atomic_store(&j->free_segments, free_files);
 	atomic_store(&j->bytes, bytes);
+	atomic_store(&j->spare_bytes, spare_bytes);
 }
 
 static int

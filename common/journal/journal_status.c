@@ -33,6 +33,12 @@ journal_bytes(const struct journal *j)
 	return (atomic_load(&j->bytes));
 }
 
+uint64_t
+journal_spare_bytes(const struct journal *j)
+{
+	return (atomic_load(&j->spare_bytes));
+}
+
 unsigned
 journal_faults(const struct journal *j)
 {

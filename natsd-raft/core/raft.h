@@ -408,6 +408,7 @@ void raft_mark_data_loss(struct raft *);
 void raft_record_data_loss(struct raft *);
 void raft_forget(struct raft *);
 void raft_save(struct raft *);
+void raft_save_state(struct raft *); /* writes only the record with the term, vote and flags */
 
 /*
  * raft_suspend - the last call before an orderly restart, after which a leader keeps its term.

@@ -30,10 +30,13 @@
 /* How long a follower waits for a snapshot after the leader's last commit.  A nats-server makes none on request. */
 #define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS)
 
+/* On a full disk the logs must be short enough to be rewritten within the reserve. */
 static uint64_t
 disk_budget(const struct raft_host *h)
 {
-	return (MAX(h->free_bytes / FREE_PART, BUDGET_LEAST));
+	uint64_t rewritable = MAX(h->free_bytes / 3 + h->reserve_bytes / 3, BUDGET_LEAST / 4);
+
+	return (MAX(h->free_bytes / FREE_PART, MIN(rewritable, BUDGET_LEAST)));
 }
 
 uint64_t
@@ -86,6 +89,13 @@ is_short_of_memory(const struct raft *g)
 	return (g->log.bytes > RAFT_LOG_LIMIT || (g->log.bytes > credit(g, RESOURCE_MEMORY) && g->host->log_bytes > most));
 }
 
+/* The space for a copy of so many bytes in a new generation of the journal, and for the writes until the next. */
+static uint64_t
+room_to_copy(uint64_t bytes)
+{
+	return (bytes + bytes / 2);
+}
+
 /*
  * The disk as it will be when the journal has reached `position`.  Bytes since the last measurement count twice, because
  * commits may leave half of a segment unused.  A new generation of the journal, as at each start, copies all logs.
@@ -96,7 +106,7 @@ gauge_at(const struct raft_host *h, uint64_t position, uint64_t margin)
 	uint64_t unmeasured = 2 * (position - MIN(h->free_as_of, position));
 
 	return ((struct space_gauge){ .free = h->free_bytes, .reserve = h->reserve_bytes, .margin = margin + unmeasured,
-	    .for_removals = h->log_bytes + unmeasured });
+	    .for_removals = room_to_copy(h->log_bytes + h->snapshot_bytes) + unmeasured });
 }
 
 static bool
@@ -147,7 +157,7 @@ entry_fits(const struct raft *g, size_t bytes, uint64_t position)
 {
 	struct space_gauge gauge = gauge_at(g->host, position, g->host->kept_for_js_bytes / 3 + bytes);
 
-	gauge.for_removals += 2 * (uint64_t)bytes + REMOVALS_ROOM;
+	gauge.for_removals += bytes + room_to_copy(bytes) + REMOVALS_ROOM;
 	return (disk_takes(gauge, use_of(g, bytes)));
 }
 

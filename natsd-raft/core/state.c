@@ -128,6 +128,12 @@ raft_save(struct raft *g)
 		for (uint64_t i = s->at.index + 1; (e = raft_entry(g, i)) != NULL; i++)
 			write_unawaited(g, RAFT_RECORD_ENTRY, bytes_of(e->bytes, e->size));
 	}
+	raft_save_state(g);
+}
+
+void
+raft_save_state(struct raft *g)
+{
 	write_unawaited(g, RAFT_RECORD_STATE, encode_state(g));
 }
 

@@ -20,13 +20,13 @@ log_reserve_open(struct log_reserve *r, struct disk *below, struct err *e)
 	return (reserve_open(r->disk, DISK_ROOT, &(struct reserve_options){ .guard = JOURNAL_WITNESS }, e));
 }
 
-/* The reserve takes the held bytes twice: as entries that are not synced yet, and as their copies at a start. */
+/* The reserve takes two generations of the held bytes, and the records that are written between them. */
 static uint64_t
 size_for(uint64_t held_bytes, uint64_t present_size, uint64_t free_bytes)
 {
 	uint64_t bytes = LEAST_BYTES;
 
-	while (bytes < LEAST_BYTES / 2 + 2 * held_bytes && 2 * bytes <= MAX(present_size, free_bytes / FREE_PART))
+	while (bytes < LEAST_BYTES / 2 + 3 * held_bytes && 2 * bytes <= MAX(present_size, free_bytes / FREE_PART))
 		bytes *= 2;
 	return (bytes);
 }

@@ -10,8 +10,6 @@
 
 #include "natsd-raft/log/store_priv.h"
 
-#define FIRST_SEGMENT_BYTES (256u << 10)
-
 struct replay {
 	struct raft_store *store;
 	struct stored_group *image; /* the group whose full copy is being read, or NULL */
@@ -34,6 +32,7 @@ begin_image(struct replay *r, uint32_t serial, struct rd *in)
 	struct str name = rd_str16(in);
 
 	drop_image(r);
+	r->record.len = 0;
 	if (!wire_group_valid(name))
 		return;
 	r->image = store_group_new(r->store, name);
@@ -68,8 +67,10 @@ add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags
 		r->record.len = 0;
 	if (flags != (PIECE_FIRST | PIECE_LAST))
 		must(buf_add_str(&r->record, piece));
-	if ((flags & PIECE_LAST) != 0)
-		restore(g, type, flags == (PIECE_FIRST | PIECE_LAST) ? piece : buf_str(&r->record));
+	if ((flags & PIECE_LAST) == 0)
+		return;
+	restore(g, type, flags == (PIECE_FIRST | PIECE_LAST) ? piece : buf_str(&r->record));
+	r->record.len = 0;
 }
 
 /*
@@ -118,6 +119,10 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 	restore_leader_start_times(r, record->type, &in);
 	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
 		return (err_set(e, "it was written by a newer natsd; install that version again"));
+	if (record->type == RECORD_STARTED) {
+		r->store->generation.number++;
+		r->store->generation.releases = record->commit - 1;
+	}
 	if (record->type == RECORD_IMAGE) {
 		begin_image(r, serial, &in);
 		return (0);
@@ -150,7 +155,7 @@ on_report(void *arg, bool damage, const char *text)
 }
 
 struct journal *
-store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct err *e)
+store_replay(struct raft_store *s, struct disk *disk, struct replay_outcome *outcome, struct err *e)
 {
 	struct journal_options options = { .segment_bytes = s->options.segment_bytes,
 		.first_bytes = MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes),
@@ -164,11 +169,19 @@ store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 	struct journal *j = journal_open(disk, DISK_ROOT, &options, &replay, e);
 	struct stored_group *g;
 
-	drop_image(&r);
-	buf_free(&r.record);
-	TAILQ_FOREACH(g, &s->groups, link)
+	*outcome = (struct replay_outcome){ .suspended = r.suspended && !r.damaged, .damaged = r.damaged,
+		.image = r.image, .record = r.record };
+	TAILQ_FOREACH(g, &s->groups, link) {
 		if (r.damaged || g->has_gap)
 			raft_mark_data_loss(g->raft);
-	*suspended = r.suspended && !r.damaged;
+		outcome->damaged |= g->has_gap;
+	}
 	return (j);
+}
+
+void
+replay_outcome_free(struct replay_outcome *outcome)
+{
+	store_group_free(outcome->image);
+	buf_free(&outcome->record);
 }

@@ -6,6 +6,7 @@
 #include "natsd-raft/log/store_priv.h"
 
 #define STAGE_BYTES ((size_t)1 << 20) /* stages keep their largest size */
+#define CRAMPED_STAGE_BYTES ((size_t)FIRST_SEGMENT_BYTES / 4 - 2048) /* four fit a segment, with their headers */
 
 struct piece {
 	STAILQ_ENTRY(piece) link;
@@ -38,13 +39,19 @@ spool_synced(struct spool *s)
 	return (s->submitted[journal_done(s->writer) % JOURNAL_STAGES]);
 }
 
-/* One stage is never submitted, so that there is always one to fill. */
+static size_t
+stage_bytes(const struct spool *s)
+{
+	return (s->is_cramped ? CRAMPED_STAGE_BYTES : STAGE_BYTES);
+}
+
+/* One stage is never submitted, so that there is always one to fill.  Stages that wait together become one commit. */
 static void
 submit_stage(struct spool *s, bool quietly)
 {
 	uint64_t ticket = journal_ticket(s->writer);
 
-	if (journal_staged(s->writer) == 0 || ticket - journal_done(s->writer) >= JOURNAL_STAGES)
+	if (journal_staged(s->writer) == 0 || ticket - journal_done(s->writer) >= (s->is_cramped ? 2 : JOURNAL_STAGES))
 		return;
 	s->submitted[ticket % JOURNAL_STAGES] = s->staged;
 	(void)(quietly ? journal_submit_quietly : journal_submit)(s->writer);
@@ -53,8 +60,9 @@ submit_stage(struct spool *s, bool quietly)
 static bool
 stage_has_room(struct spool *s, size_t size)
 {
-	return (journal_staged(s->writer) + JOURNAL_RECORD_HEAD + size <= STAGE_BYTES &&
-	    journal_room(s->writer) >= size);
+	size_t staged = journal_staged(s->writer);
+
+	return ((staged == 0 || staged + JOURNAL_RECORD_HEAD + size <= stage_bytes(s)) && journal_room(s->writer) >= size);
 }
 
 static uint8_t *
@@ -85,7 +93,13 @@ enqueue(struct spool *s, uint16_t type, uint64_t owner, size_t size)
 uint64_t
 spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, struct str record)
 {
-	size_t most = MIN(STAGE_BYTES, journal_room_max(s->journal)) / 3, at = 0;
+	return (spool_write_from(s, type, owner, serial, record, 0));
+}
+
+uint64_t
+spool_write_from(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, struct str record, size_t from)
+{
+	size_t most = MIN(stage_bytes(s), journal_room_max(s->journal)) / 3, at = from;
 
 	do {
 		size_t n = MIN(most, record.n - at), size = PIECE_HEAD + n;

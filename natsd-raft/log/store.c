@@ -11,7 +11,6 @@
 #define REVIEW_MS 5000
 /* The journal counts as idle if less than this is written in REVIEW_MS. */
 #define QUIET_BYTES ((uint64_t)256 << 10)
-#define IMAGE_FRAME 256u /* rough bytes of a saved group beside its snapshot and entries */
 /* Limit on unsynced bytes while the groups are rewritten, since other records queue behind them. */
 #define IMAGES_AHEAD ((uint64_t)2 << 20)
 
@@ -69,8 +68,8 @@ write_record(struct stored_group *g, uint16_t type, struct str record)
 	return (spool_write(&g->store->spool, type, g->key, &g->serial, record));
 }
 
-static void
-write_mark(struct raft_store *s, uint16_t type, const uint64_t *words, size_t count)
+void
+store_write_mark(struct raft_store *s, uint16_t type, const uint64_t *words, size_t count)
 {
 	uint32_t serial = 0;
 
@@ -88,8 +87,8 @@ raft_store_write(void *ctx, struct raft *raft, uint16_t type, struct str record)
 	return (write_record(g, type, record));
 }
 
-static void
-write_image(struct stored_group *g)
+void
+store_write_image(struct stored_group *g)
 {
 	struct raft_store *s = g->store;
 	uint64_t before = s->spool.written;
@@ -100,11 +99,20 @@ write_image(struct stored_group *g)
 	wr_str16(&out, str_of(g->raft->name));
 	(void)write_record(g, RECORD_IMAGE, (struct str){ head, wr_len(&out) });
 	raft_save(g->raft);
+	if (g->generation != s->generation.number)
+		s->generation.image_bytes += s->spool.written - before;
+	store_end_image(g);
+}
+
+void
+store_end_image(struct stored_group *g)
+{
+	struct raft_store *s = g->store;
+
 	(void)write_record(g, RECORD_IMAGE_END, STR(""));
 	if (g->generation == s->generation.number)
 		return;
 	g->generation = s->generation.number;
-	s->generation.image_bytes += s->spool.written - before;
 	s->generation.end = s->spool.written;
 	TAILQ_REMOVE(&s->groups, g, link);
 	TAILQ_INSERT_TAIL(&s->groups, g, link);
@@ -125,7 +133,7 @@ raft_store_create(struct raft_store *s, struct str name, const struct wire_membe
 	if (g->raft->snapshot == NULL) {
 		g->in_memory = in_memory;
 		raft_create(g->raft, members, doubt);
-		write_image(g);
+		store_write_image(g);
 	}
 	return (g);
 }
@@ -152,8 +160,8 @@ begin_generation(struct raft_store *s)
 	s->generation.start = s->spool.written;
 	s->generation.image_bytes = 0;
 	s->generation.releases = journal_synced(s->spool.journal);
-	s->generation.complete = false;
-	write_mark(s, RECORD_STARTED, &(uint64_t){ htole64(STORE_VERSION) }, 1);
+	s->generation.has_ended = s->generation.is_inherited = false;
+	store_write_mark(s, RECORD_STARTED, &(uint64_t){ htole64(STORE_VERSION) }, 1);
 	s->generation.end = s->spool.written;
 }
 
@@ -179,12 +187,44 @@ crowds_disk(const struct raft_store *s)
 	return (journal_bytes(s->spool.journal) > s->host->free_bytes / 2);
 }
 
-/* Whether there is room to rewrite all groups.  The space reserved for a full disk may be used,
- * since it is regained when the old segments are removed. */
-static bool
-has_room_for_images(const struct raft_store *s)
+static uint64_t
+small_segment(const struct raft_store *s)
 {
-	return (s->host->free_bytes > held_bytes(s) + s->host->kept_for_js_bytes / 2 || s->host->reserve_bytes > held_bytes(s) + 2 * QUIET_BYTES);
+	return (MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes));
+}
+
+static uint64_t
+owned_room(const struct raft_store *s)
+{
+	return (reserve_status(s->reserve.disk).free + journal_spare_bytes(s->spool.journal));
+}
+
+/* The journal keeps one segment spare. */
+bool
+store_has_room(const struct raft_store *s, uint64_t bytes)
+{
+	uint64_t needed = bytes + small_segment(s), owned = owned_room(s);
+
+	return (needed <= owned || needed - owned <= s->host->free_bytes);
+}
+
+/*
+ * Whether there is room to rewrite all groups, and for `more` bytes.  A quarter is added for the
+ * unused ends of segments, and one segment for a restart on the way.
+ */
+static bool
+has_room_for_images(const struct raft_store *s, uint64_t more)
+{
+	uint64_t bytes = held_bytes(s) + s->spool.written - s->host->synced;
+
+	return (store_has_room(s, bytes + bytes / 4 + small_segment(s) + more));
+}
+
+/* A rewrite that ran out of space would block every later record.  One no larger than other writes is always tried. */
+static bool
+may_begin_generation(const struct raft_store *s)
+{
+	return (held_bytes(s) < small_segment(s) / 2 || has_room_for_images(s, 0));
 }
 
 /*
@@ -200,7 +240,11 @@ generation_is_due(const struct raft_store *s)
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
 
-	if (crowds_disk(s) && has_room_for_images(s) && bytes >= MIN(s->options.segment_bytes, MAX(s->host->free_bytes, QUIET_BYTES)) + 2 * held_bytes(s))
+	/* It was put off at the start, or soon there will be no room for it. */
+	if (s->generation.is_inherited ||
+	    (bytes >= held_bytes(s) + held_bytes(s) / 8 + small_segment(s) / 2 && !has_room_for_images(s, 2 * small_segment(s))))
+		return (true);
+	if (crowds_disk(s) && bytes >= MIN(s->options.segment_bytes, MAX(s->host->free_bytes, QUIET_BYTES)) + 2 * held_bytes(s))
 		return (true);
 	return (bytes >= MAX(s->options.generation_bytes, 3 * MAX(s->generation.image_bytes, held_bytes(s) / 2)) ||
 	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
@@ -223,10 +267,10 @@ continue_generation(struct raft_store *s)
 	uint64_t synced = spool_synced(&s->spool);
 
 	while (lacks_images(s) && s->generation.end < synced + IMAGES_AHEAD)
-		write_image(TAILQ_FIRST(&s->groups));
+		store_write_image(TAILQ_FIRST(&s->groups));
 	if (!lacks_images(s) && s->generation.end <= synced) {
 		journal_release(s->spool.writer, s->generation.releases);
-		s->generation.complete = true;
+		s->generation.has_ended = true;
 	}
 }
 
@@ -251,16 +295,17 @@ raft_store_submit(struct raft_store *s)
 {
 	bool review = s->host->now >= s->review_at;
 
-	if (review) {
+	if (review)
 		s->review_at = s->host->now + REVIEW_MS;
+	/* On a nearly full disk no segment is removed, since another program could take its space. */
+	if (review && !s->spool.is_cramped)
 		journal_trim(s->spool.journal);
-	}
+	journal_be_frugal(s->spool.journal, crowds_disk(s) && !s->spool.is_cramped);
 	if (log_reserve_wants_work(&s->reserve, held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes, s->host->now))
 		journal_want_upkeep(s->spool.journal);
-	journal_be_frugal(s->spool.journal, crowds_disk(s));
-	if (s->generation.complete && (generation_is_due(s) || (review && is_oversized(s))))
+	if (s->generation.has_ended && (generation_is_due(s) || (review && is_oversized(s))) && may_begin_generation(s))
 		begin_generation(s);
-	if (!s->generation.complete)
+	if (!s->generation.has_ended)
 		continue_generation(s);
 	if (s->options.adopt != NULL && spool_is_light(&s->spool) &&
 	    s->options.adopt(s->options.ctx, sync_here, s->spool.journal))
@@ -275,13 +320,23 @@ raft_store_synced(struct raft_store *s)
 	return (spool_synced(&s->spool));
 }
 
+/* On a full disk the logs move into the reserve with their next rewrite, so they count against it already. */
+static uint64_t
+reserve_left(const struct raft_store *s)
+{
+	struct reserve_status status = reserve_status(s->reserve.disk);
+
+	return (MIN(status.free, status.bytes - MIN(held_bytes(s) + small_segment(s), status.bytes)));
+}
+
 void
 raft_store_measure(struct raft_store *s)
 {
 	if (disk_space(s->reserve.disk, DISK_ROOT, &s->host->free_bytes) != 0)
 		s->host->free_bytes = UINT64_MAX;
 	s->host->reserve_grows = log_reserve_will_grow(&s->reserve, held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes);
-	s->host->reserve_bytes = reserve_status(s->reserve.disk).free;
+	s->host->reserve_bytes = reserve_left(s);
+	s->spool.is_cramped = s->host->free_bytes < held_bytes(s) + s->options.segment_bytes;
 }
 
 bool
@@ -313,34 +368,39 @@ wait_for_disk(struct raft_store *s)
 /* ---- opening and closing ---- */
 
 /*
- * Writes the first records after the replay.  `suspended`: the journal ends with the mark of an
- * orderly restart, which lets leaders keep their terms.  The mark must work only once, so a later
- * record is made durable first.  Then every group is written in full, because the replay may have
- * dropped or changed some records.
+ * Writes the first records after the replay.  The mark of an orderly restart, which lets leaders keep
+ * their terms, must work only once, so a later record is made durable first.  Then every group is
+ * written in full, which frees the segments of earlier runs.
  */
 static void
-begin_writing(struct raft_store *s, bool suspended)
+begin_writing(struct raft_store *s, const struct replay_outcome *found)
 {
 	struct stored_group *g;
 
-	begin_generation(s);
-	if (!suspended || !wait_for_disk(s)) {
+	raft_store_measure(s);
+	if (found->damaged || may_begin_generation(s))
+		begin_generation(s);
+	else
+		resume_generation(s, found);
+	if (!found->suspended || !wait_for_disk(s)) {
 		TAILQ_FOREACH(g, &s->groups, link) {
 			raft_interrupted(g->raft);
 			if (g->in_memory)
 				raft_forget(g->raft);
 		}
 	}
-	while (lacks_images(s))
-		write_image(TAILQ_FIRST(&s->groups));
+	if (s->generation.is_inherited)
+		resume_save_groups(s);
+	while (!s->generation.has_ended && lacks_images(s))
+		store_write_image(TAILQ_FIRST(&s->groups));
 	submit(s);
 }
 
 static int
-open_journal(struct raft_store *s, struct disk *disk, bool *suspended, struct err *e)
+open_journal(struct raft_store *s, struct disk *disk, struct replay_outcome *found, struct err *e)
 {
 	const struct doorbell *bell = s->options.bell;
-	struct journal *j = log_reserve_open(&s->reserve, disk, e) != 0 ? NULL : store_replay(s, s->reserve.disk, suspended, e);
+	struct journal *j = log_reserve_open(&s->reserve, disk, e) != 0 ? NULL : store_replay(s, s->reserve.disk, found, e);
 
 	if (j == NULL)
 		return (-1);
@@ -354,13 +414,14 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
     struct err *e)
 {
 	struct raft_store *s = must_alloc(sizeof(*s));
-	bool suspended;
+	struct replay_outcome found = { .image = NULL };
 
 	*s = (struct raft_store){ .host = host, .options = *options };
 	TAILQ_INIT(&s->groups);
 	STAILQ_INIT(&s->spool.waiting);
-	if (open_journal(s, disk, &suspended, e) != 0) {
+	if (open_journal(s, disk, &found, e) != 0) {
 		err_wrap(e, "raft log");
+		replay_outcome_free(&found);
 		raft_store_free(s);
 		return (NULL);
 	}
@@ -369,7 +430,8 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 	s->key_id = options->keys != NULL && options->keys->count > 0 ? coding_keys_id(options->keys) : 0;
 	if (s->key_id != 0 && s->key_id != s->wiped_key_id)
 		(void)journal_wipe(s->spool.journal);
-	begin_writing(s, suspended);
+	begin_writing(s, &found);
+	replay_outcome_free(&found);
 	return (s);
 }
 
@@ -388,15 +450,15 @@ suspend(struct raft_store *s)
 	s->suspending = true;
 	for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
 		if (g->in_memory)
-			write_image(g);
+			store_write_image(g);
 	TAILQ_FOREACH(g, &s->groups, link) {
 		uint64_t time = (uint64_t)g->took_over_at;
 
 		if (time != 0)
-			write_mark(s, RECORD_TAKEOVER, (uint64_t[]){ htole64(s->options.server_run), htole64(g->key), htole64(time) }, 3);
+			store_write_mark(s, RECORD_TAKEOVER, (uint64_t[]){ htole64(s->options.server_run), htole64(g->key), htole64(time) }, 3);
 		latest = time > latest ? time : latest;
 	}
-	write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64(latest), htole64(wiped_key_id) }, 3);
+	store_write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64(latest), htole64(wiped_key_id) }, 3);
 }
 
 void
@@ -407,7 +469,7 @@ raft_store_stop(struct raft_store *s, bool restart)
 	if (!wait_for_disk(s))
 		return;
 	/* Release the old records now, or the next start would still need their encryption key. */
-	if (!s->generation.complete && !lacks_images(s))
+	if (!s->generation.has_ended && !lacks_images(s))
 		continue_generation(s);
 	journal_settle(s->spool.journal);
 	(void)reserve_drain(s->reserve.disk, NULL);

@@ -7,8 +7,10 @@
 
 #define STORE_VERSION 1u
 #define PIECE_HEAD 5u
+#define IMAGE_FRAME 256u /* rough bytes of a saved group beside its snapshot and entries */
+#define FIRST_SEGMENT_BYTES (256u << 10)
 
-enum { RECORD_IMAGE = 16, RECORD_IMAGE_END, RECORD_DELETE, RECORD_STARTED, RECORD_SUSPENDED, RECORD_TAKEOVER };
+enum { RECORD_IMAGE = 16, RECORD_IMAGE_END, RECORD_DELETE, RECORD_STARTED, RECORD_SUSPENDED, RECORD_TAKEOVER, RECORD_RESUMED };
 enum { PIECE_FIRST = 1, PIECE_LAST = 2 };
 enum { IMAGE_IN_MEMORY = 1 };
 
@@ -22,10 +24,14 @@ struct spool {
 	/* The byte position at which each journal commit in flight ends, indexed by the commit's
 	 * number modulo JOURNAL_STAGES. */
 	uint64_t submitted[JOURNAL_STAGES];
+	/* The disk is nearly full.  Commits are then small, so that they fill any segment well. */
+	bool is_cramped;
 };
 
 void spool_free(struct spool *);
 uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
+/* Like spool_write(), for a record whose first `from` bytes are the last in the journal. */
+uint64_t spool_write_from(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str, size_t from);
 /* Commits the queued records.  quietly: the journal's thread is not woken, because the caller syncs
  * with journal_run_here(). */
 void spool_submit(struct spool *, bool quietly);
@@ -56,7 +62,8 @@ struct raft_store {
 		/* The last journal commit before the current rewrite of all groups began.  Once the
 		 * rewrite is durable, the journal is freed up to this commit. */
 		uint64_t releases;
-		bool complete;
+		bool has_ended;	   /* all its images are durable, or it was given up for lack of space */
+		bool is_inherited; /* an earlier run began it; this one has had no room for its own */
 	} generation;
 };
 
@@ -65,8 +72,27 @@ struct stored_group *store_group_new(struct raft_store *, struct str name);
 void store_group_free(struct stored_group *); /* for a group not in the store's list, or NULL */
 void store_list(struct stored_group *);
 void store_drop(struct stored_group *); /* unlists and frees the group; NULL is fine */
+void store_write_mark(struct raft_store *, uint16_t type, const uint64_t *words, size_t count); /* a record of no group */
+void store_write_image(struct stored_group *); /* writes the group in full */
+void store_end_image(struct stored_group *);   /* writes the last record of such a full copy */
+/* Whether free space, the reserve and free segments can together take so many bytes. */
+bool store_has_room(const struct raft_store *, uint64_t bytes);
 
-/* replay.c: opens the journal.  *suspended: its last record is that of an orderly restart. */
-struct journal *store_replay(struct raft_store *, struct disk *, bool *suspended, struct err *);
+struct replay_outcome {
+	bool suspended; /* the last record is that of an orderly restart */
+	bool damaged;	/* records are missing, so further ones would be ignored without a new image */
+	struct stored_group *image; /* the journal ends in this unfinished copy of a group; or NULL */
+	struct buf record;	    /* the first bytes of an unfinished last record; or empty */
+};
+
+/* replay.c: opens the journal, and restores the groups from it. */
+struct journal *store_replay(struct raft_store *, struct disk *, struct replay_outcome *, struct err *);
+void replay_outcome_free(struct replay_outcome *);
+
+/* resume.c */
+/* Writes the first records of a start that has no room to rewrite all groups. */
+void resume_generation(struct raft_store *, const struct replay_outcome *);
+/* Saves what such a start has changed: each group's flags, and the logs of memory streams. */
+void resume_save_groups(struct raft_store *);
 
 #endif

@@ -1,6 +1,6 @@
 # natsd-raft: the simulator, the unit tests and the fuzz target
 RAFT_TESTS = tests/sim/test_sim tests/sim/test_sim_space tests/unit/natsd-raft/test_protocol tests/unit/natsd-raft/test_log \
-	tests/fuzz/replay_raft
+	tests/unit/natsd-raft/test_log_space tests/fuzz/replay_raft
 check_PROGRAMS += $(RAFT_TESTS)
 TESTS += $(RAFT_TESTS)
 EXTRA_DIST += tests/unit/natsd-raft/log-v1
@@ -16,6 +16,9 @@ tests_unit_natsd_raft_test_protocol_LDADD = $(CHECK_LIBS) $(RAFT_LIBS)
 
 tests_unit_natsd_raft_test_log_SOURCES = tests/unit/natsd-raft/test_log.c
 tests_unit_natsd_raft_test_log_LDADD = tests/libdisktest.a $(CHECK_LIBS) $(RAFT_LIBS)
+
+tests_unit_natsd_raft_test_log_space_SOURCES = tests/unit/natsd-raft/test_log_space.c
+tests_unit_natsd_raft_test_log_space_LDADD = tests/libdisktest.a $(CHECK_LIBS) $(RAFT_LIBS)
 
 tests_fuzz_replay_raft_SOURCES = tests/fuzz/fuzz_raft.c tests/fuzz/fuzz.h tests/fuzz/replay.c
 tests_fuzz_replay_raft_LDADD = $(RAFT_LIBS)

@@ -47,6 +47,7 @@ open_on(struct disk *d)
 	struct server s = { .host = raft_host_new(&env, NULL, STR("n1"), 1, 1) };
 
 	s.store = raft_store_open(d, s.host, &options, NULL);
+	s.host->free_bytes = UINT64_MAX; /* unknown, since these tests never measure it again */
 	return (s);
 }
 

@@ -1,0 +1,240 @@
+/*
+ * Random histories of a Raft log whose disk another program fills and keeps full.  Whatever entries
+ * the log has admitted, and wherever it is killed, it must start and commit the small entry of a purge.
+ * NATSD_SIM_SEEDS is the number of histories.
+ */
+#include "config.h"
+
+#include "common/base/log.h"
+#include "natsd-raft/log/store.h"
+#include "tests/support/disk_memory.h"
+#include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
+
+#define VOLUME_BYTES ((uint64_t)200 << 20)
+#define ENTRY_MOST 1000000u
+
+static struct seed seed;
+static struct disk *disk, *killed; /* killed: the disk as it was at the moment of a kill or power cut */
+static unsigned changes_until_kill;
+static struct raft_store_options options;
+static struct raft_host *host;
+static struct raft_store *store;
+static struct raft *group;
+static uint64_t committed;
+static char noise[ENTRY_MOST];
+
+/* Each length has other bytes, so a record that was joined wrongly shows. */
+static struct str
+payload(size_t bytes)
+{
+	return ((struct str){ noise + bytes * 7 % (ENTRY_MOST + 1 - bytes), bytes });
+}
+
+static void
+expect_committed(void)
+{
+	ck_assert(!group->doubt);
+	ck_assert_uint_ge(group->log.last.index, committed);
+	ck_assert(str_eq(group->snapshot->data, payload(group->snapshot->data.n)));
+	for (uint64_t i = group->snapshot->at.index + 1; i <= group->log.last.index; i++) {
+		struct str items = raft_entry_items(raft_entry(group, i));
+		struct rd in = rd_of(items.p, items.n);
+		struct wire_item item;
+
+		while (group_item_next(&in, &item.type, &item.data))
+			ck_assert(item.type != ITEM_NORMAL || str_eq(item.data, payload(item.data.n)));
+	}
+}
+
+static void
+on_send(void *ctx, const struct raft_message *m)
+{
+	(void)ctx;
+	(void)m;
+}
+
+static void
+on_changed(void *ctx, struct raft *g)
+{
+	(void)ctx;
+	(void)g;
+}
+
+static void
+before_change(void *arg, struct disk *d)
+{
+	struct choice power_cut = choice_seed(seed.state);
+
+	(void)arg;
+	if (changes_until_kill > 0 && --changes_until_kill == 0)
+		killed = must_have(disk_memory_image(d, &power_cut));
+}
+
+/* Like natsd-raft's turn, which does not measure each time. */
+static void
+turn(void)
+{
+	host->now += 20;
+	raft_synced(host, raft_store_synced(store));
+	if (host->free_bytes == UINT64_MAX || host->backlog_bytes > 0 || raft_store_uses_reserve(store) || seed_below(&seed, 5) == 0) {
+		host->free_as_of = host->synced;
+		raft_store_measure(store);
+	}
+	(void)raft_flush(host);
+	raft_store_submit(store);
+	if (killed == NULL && group->commit > committed)
+		committed = group->commit;
+}
+
+static struct raft *
+open_group(struct str name)
+{
+	struct wire_members members = { .size = 1, .count = 1, .ids = { host->id } };
+	struct raft *g = raft_store_create(store, name, &members, false, false)->raft;
+
+	raft_start(g, (struct raft_mode){ .open = false });
+	return (g);
+}
+
+static void
+start(void)
+{
+	static const struct raft_env env = { on_send, raft_store_write, on_changed, NULL, NULL, NULL };
+	struct err e;
+
+	disk_memory_on_change(disk, before_change, NULL);
+	host = raft_host_new(&env, NULL, STR("n1"), 1, 1);
+	host->kept_for_js_bytes = 6 * (uint64_t)options.segment_bytes;
+	store = raft_store_open(disk, host, &options, &e);
+	ck_assert_msg(store != NULL, "%s", e.text);
+	group = open_group(STR("G"));
+	expect_committed();
+	for (int i = 0; i < 8; i++)
+		turn();
+}
+
+static void
+stop(void)
+{
+	if (seed_below(&seed, 4) == 0)
+		raft_store_stop(store, true);
+	changes_until_kill = 0;
+	raft_store_free(store);
+	raft_host_free(host);
+	if (killed != NULL) {
+		disk_free(disk);
+		disk = killed;
+		killed = NULL;
+	}
+}
+
+/* A leader resigns when it has no room for an entry.  Returns whether this one was committed. */
+static bool
+append(size_t bytes)
+{
+	uint64_t index;
+
+	raft_campaign(group);
+	for (int i = 0; i < 8 && group->role != RAFT_LEADER; i++)
+		turn();
+	index = raft_propose(group, &(struct wire_item){ ITEM_NORMAL, payload(bytes) });
+	for (int i = 0; i < 8 && group->commit < index; i++)
+		turn();
+	return (index != 0 && group->commit >= index);
+}
+
+static void
+traffic(void)
+{
+	unsigned most = ENTRY_MOST >> seed_below(&seed, 5);
+
+	for (unsigned n = seed_below(&seed, 3 * ENTRY_MOST / most); n > 0; n--)
+		(void)append(most - seed_below(&seed, most / 2));
+	if (seed_below(&seed, 3) == 0)
+		raft_compact(group, group->commit, payload(seed_below(&seed, 60000)));
+}
+
+/* Small writes that are never refused, and leave the log as long as it is. */
+static void
+acknowledgements(void)
+{
+	static const char state[4000];
+	struct raft *other = open_group(STR("other"));
+
+	for (unsigned n = seed_below(&seed, 400); n > 0 && killed == NULL; n--) {
+		(void)raft_propose(other, &(struct wire_item){ ITEM_NORMAL, STR(state) });
+		raft_compact(other, other->commit, STR(state));
+		turn();
+	}
+}
+
+static void
+rest(void)
+{
+	for (int i = 0; i < 25; i++) {
+		host->now += 1000;
+		turn();
+	}
+}
+
+static void
+plan_kill(unsigned doublings)
+{
+	changes_until_kill = seed_below(&seed, 10u << seed_below(&seed, doublings));
+}
+
+static void
+restart(void)
+{
+	stop();
+	if (seed_below(&seed, 2) == 0) {
+		plan_kill(6);
+		start();
+		stop();
+	}
+	start();
+}
+
+static void
+play(uint64_t number)
+{
+	struct err e;
+
+	seed.state = number;
+	options.segment_bytes = (256u << 10) << seed_below(&seed, 5);
+	options.generation_bytes = 8 * (uint64_t)options.segment_bytes;
+	disk = disk_memory(VOLUME_BYTES);
+	committed = 0;
+	start();
+	traffic();
+	if (seed_below(&seed, 2) == 0)
+		rest();
+	disk_memory_set_capacity(disk, 0);
+	for (int round = 0; round < 10; round++) {
+		plan_kill(12);
+		(seed_below(&seed, 3) == 0 ? acknowledgements : traffic)();
+		restart();
+		ck_assert_msg(!raft_store_error(store, &e), "NATSD_SEED=%" PRIx64 ": %s", number, e.text);
+		ck_assert_msg(append(100), "NATSD_SEED=%" PRIx64 ": a small entry is not committed", number);
+	}
+	stop();
+	disk_free(disk);
+}
+
+START_TEST(a_purge_commits_after_any_kill)
+{
+	const char *given = getenv("NATSD_SIM_SEEDS");
+	uint64_t first = seed_start("log_space").state, count = given != NULL ? strtoull(given, NULL, 10) : 30 / unit_step(10);
+
+	for (size_t i = 0; i < sizeof(noise); i++)
+		noise[i] = (char)seed_next(&seed);
+	log_set_levels(LOG_LVL_ERROR, false, false);
+	for (uint64_t i = 0; i < count; i++)
+		play(first + i);
+}
+END_TEST
+
+UNIT_MAIN("log_space",
+	tcase_add_test(tc, a_purge_commits_after_any_kill);
+)
