@@ -683,6 +683,10 @@ segment_shrink(struct journal *j)
 {
 	uint32_t small = segment_size_for(j, 0);
 
+	if (j->no_room && disk_has_room(j)) { /* an idle journal would not notice otherwise */
+		j->no_room = false;
+		segment_count_free(j);
+	}
 	segment_forget_surplus(j);
 	if (j->no_room || count_segments(j, small + 1, j->options.commit_bytes, false) == 0)
 		return (false);

@@ -14,6 +14,7 @@ check_log(const struct raft *g)
 	HOLDS(g->commit <= g->log.last.index && g->log.durable <= g->log.last.index);
 	HOLDS(entries_term(g, g->log.last.index) == g->log.last.term);
 	HOLDS((g->log.bytes == 0) == (g->log.base.index == g->log.last.index) && g->log.bytes <= g->host->log_bytes);
+	HOLDS(on_disk(g, g->log.bytes) <= g->host->file_bytes && g->host->file_bytes <= g->host->log_bytes + g->host->snapshot_bytes);
 	HOLDS(oldest == NULL || (g->secured < oldest->at.index && oldest->at.index <= g->commit));
 	HOLDS(newest == NULL || (oldest != NULL && oldest->at.index < newest->at.index));
 }

@@ -79,6 +79,7 @@ entries_append(struct raft *g, struct raft_entry *e)
 	log->last = (struct wire_point){ e->term, log->last.index + 1 };
 	log->bytes += e->size;
 	g->host->log_bytes += e->size;
+	g->host->file_bytes += on_disk(g, e->size);
 	if (e->control)
 		members_appended(g, e);
 }
@@ -96,6 +97,7 @@ free_slots(struct raft *g, size_t from, size_t to)
 	for (size_t i = from; i < to; i++) {
 		g->log.bytes -= g->log.entries[i]->size;
 		g->host->log_bytes -= g->log.entries[i]->size;
+		g->host->file_bytes -= on_disk(g, g->log.entries[i]->size);
 		free(g->log.entries[i]);
 	}
 }

@@ -90,6 +90,7 @@ struct raft_host {
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes, backlog_bytes; /* totals over all groups */
+	size_t file_bytes; /* of the entries and snapshots that belong on disk: without groups in memory */
 	uint64_t memory_budget; /* bytes for all logs; the caller may lower it */
 	uint64_t free_bytes;   /* free disk space; the caller keeps it up to date */
 	uint64_t free_as_of;   /* the value of `synced` when free_bytes was measured */

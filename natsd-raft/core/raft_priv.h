@@ -247,6 +247,13 @@ bytes_of(const uint8_t *p, size_t n)
 	return ((struct str){ (const char *)p, n });
 }
 
+/* How many of these bytes of the group's log count in the host's file_bytes. */
+static inline size_t
+on_disk(const struct raft *g, size_t bytes)
+{
+	return (g->mode.in_memory ? 0 : bytes);
+}
+
 static inline bool
 is_within(const struct raft *g, int64_t then, int64_t ms)
 {

@@ -69,8 +69,10 @@ snapshot_release(struct raft_snapshot *s)
 void
 snapshot_drop(struct raft *g)
 {
-	if (g->snapshot != NULL)
+	if (g->snapshot != NULL) {
 		g->host->snapshot_bytes -= g->snapshot->size;
+		g->host->file_bytes -= on_disk(g, g->snapshot->size);
+	}
 	snapshot_release(g->snapshot);
 	g->snapshot = NULL;
 }
@@ -84,6 +86,7 @@ snapshot_adopt(struct raft *g, struct raft_snapshot *s)
 	snapshot_drop(g);
 	g->snapshot = s;
 	g->host->snapshot_bytes += s->size;
+	g->host->file_bytes += on_disk(g, s->size);
 	if (continues) {
 		entries_trim(g);
 	} else {

@@ -106,7 +106,7 @@ gauge_at(const struct raft_host *h, uint64_t position, uint64_t margin)
 	uint64_t unmeasured = 2 * (position - MIN(h->free_as_of, position));
 
 	return ((struct space_gauge){ .free = h->free_bytes, .reserve = h->reserve_bytes, .margin = margin + unmeasured,
-	    .for_removals = room_to_copy(h->log_bytes + h->snapshot_bytes) + unmeasured });
+	    .for_removals = room_to_copy(h->file_bytes) + unmeasured });
 }
 
 static bool

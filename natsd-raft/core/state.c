@@ -258,6 +258,16 @@ raft_interrupted(struct raft *g)
 	g->suspended = false;
 }
 
+static void
+assign_mode(struct raft *g, struct raft_mode mode)
+{
+	size_t bytes = g->log.bytes + (g->snapshot == NULL ? 0 : g->snapshot->size);
+
+	g->host->file_bytes -= on_disk(g, bytes);
+	g->mode = mode;
+	g->host->file_bytes += on_disk(g, bytes);
+}
+
 void
 raft_start(struct raft *g, struct raft_mode mode)
 {
@@ -266,7 +276,7 @@ raft_start(struct raft *g, struct raft_mode mode)
 	must(id_table_put(&g->host->groups, raft_key(str_of(g->name)), g));
 	g->started = true;
 	g->suspended = false;
-	g->mode = mode;
+	assign_mode(g, mode);
 	if (mode.open) {
 		g->host->account = mode.account;
 		g->host->open_group = g;
@@ -306,7 +316,7 @@ raft_set_mode(struct raft *g, struct raft_mode mode)
 {
 	bool promoted = g->mode.observer && !mode.observer;
 
-	g->mode = mode;
+	assign_mode(g, mode);
 	raft_touch(g);
 	if (g->role == RAFT_LEADER && mode.observer)
 		raft_transfer(g, 0);

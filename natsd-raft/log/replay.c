@@ -37,7 +37,7 @@ begin_image(struct replay *r, uint32_t serial, struct rd *in)
 		return;
 	r->image = store_group_new(r->store, name);
 	r->image->serial = serial;
-	r->image->in_memory = (flags & IMAGE_IN_MEMORY) != 0;
+	r->image->raft->mode.in_memory = r->image->in_memory = (flags & IMAGE_IN_MEMORY) != 0;
 }
 
 static void

@@ -176,7 +176,7 @@ lacks_images(const struct raft_store *s)
 static uint64_t
 held_bytes(const struct raft_store *s)
 {
-	return (s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME);
+	return (s->host->file_bytes + s->by_key.count * IMAGE_FRAME);
 }
 
 /* Whether the journal is large compared with the free space.  It should then shrink, because the
@@ -258,7 +258,7 @@ is_oversized(struct raft_store *s)
 	bool quiet = s->spool.written - s->reviewed < QUIET_BYTES;
 
 	s->reviewed = s->spool.written;
-	return (quiet && journal_bytes(s->spool.journal) > 8 * QUIET_BYTES + 10 * held_bytes(s));
+	return (quiet && !s->spool.is_cramped && journal_bytes(s->spool.journal) > 8 * QUIET_BYTES + 10 * held_bytes(s));
 }
 
 static void
@@ -370,7 +370,8 @@ wait_for_disk(struct raft_store *s)
 /*
  * Writes the first records after the replay.  The mark of an orderly restart, which lets leaders keep
  * their terms, must work only once, so a later record is made durable first.  Then every group is
- * written in full, which frees the segments of earlier runs.
+ * written in full, which frees the segments of earlier runs.  On a full disk, a rewrite that a crash
+ * has interrupted is finished first.
  */
 static void
 begin_writing(struct raft_store *s, const struct replay_outcome *found)
@@ -378,7 +379,7 @@ begin_writing(struct raft_store *s, const struct replay_outcome *found)
 	struct stored_group *g;
 
 	raft_store_measure(s);
-	if (found->damaged || may_begin_generation(s))
+	if (found->damaged || (may_begin_generation(s) && !(s->spool.is_cramped && lacks_images(s))))
 		begin_generation(s);
 	else
 		resume_generation(s, found);
@@ -441,6 +442,16 @@ raft_store_has_other_key(const struct raft_store *s)
 	return (journal_wiping(s->spool.journal));
 }
 
+/* Whether the logs of memory streams fit on the disk.  If not, the next run fetches them from other servers, as after a crash. */
+static bool
+has_room_to_suspend(struct raft_store *s)
+{
+	uint64_t bytes = s->host->log_bytes + s->host->snapshot_bytes - s->host->file_bytes;
+
+	raft_store_measure(s);
+	return (bytes < small_segment(s) / 2 || has_room_for_images(s, bytes + bytes / 4 + 2 * small_segment(s)));
+}
+
 static void
 suspend(struct raft_store *s)
 {
@@ -464,7 +475,7 @@ suspend(struct raft_store *s)
 void
 raft_store_stop(struct raft_store *s, bool restart)
 {
-	if (restart)
+	if (restart && has_room_to_suspend(s))
 		suspend(s);
 	if (!wait_for_disk(s))
 		return;

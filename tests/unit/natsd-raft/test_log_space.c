@@ -88,17 +88,17 @@ turn(void)
 }
 
 static struct raft *
-open_group(struct str name)
+open_group(struct str name, bool in_memory)
 {
 	struct wire_members members = { .size = 1, .count = 1, .ids = { host->id } };
-	struct raft *g = raft_store_create(store, name, &members, false, false)->raft;
+	struct raft *g = raft_store_create(store, name, &members, false, in_memory)->raft;
 
-	raft_start(g, (struct raft_mode){ .open = false });
+	raft_start(g, (struct raft_mode){ .in_memory = in_memory });
 	return (g);
 }
 
 static void
-start(void)
+open_log(void)
 {
 	static const struct raft_env env = { on_send, raft_store_write, on_changed, NULL, NULL, NULL };
 	struct err e;
@@ -108,7 +108,13 @@ start(void)
 	host->kept_for_js_bytes = 6 * (uint64_t)options.segment_bytes;
 	store = raft_store_open(disk, host, &options, &e);
 	ck_assert_msg(store != NULL, "%s", e.text);
-	group = open_group(STR("G"));
+}
+
+static void
+start(void)
+{
+	open_log();
+	group = open_group(STR("G"), false);
 	expect_committed();
 	for (int i = 0; i < 8; i++)
 		turn();
@@ -160,12 +166,24 @@ static void
 acknowledgements(void)
 {
 	static const char state[4000];
-	struct raft *other = open_group(STR("other"));
+	struct raft *other = open_group(STR("other"), false);
 
 	for (unsigned n = seed_below(&seed, 400); n > 0 && killed == NULL; n--) {
 		(void)raft_propose(other, &(struct wire_item){ ITEM_NORMAL, STR(state) });
 		raft_compact(other, other->commit, STR(state));
 		turn();
+	}
+}
+
+/* A memory stream's log is written only at an orderly restart. */
+static void
+memory_traffic(void)
+{
+	struct raft *g = open_group(STR("memory"), true);
+
+	for (int i = 0; i < 4; i++) {
+		turn();
+		(void)raft_propose(g, &(struct wire_item){ ITEM_NORMAL, payload(seed_below(&seed, ENTRY_MOST)) });
 	}
 }
 
@@ -197,22 +215,33 @@ restart(void)
 }
 
 static void
-play(uint64_t number)
+begin(uint64_t number)
 {
-	struct err e;
-
+	log_set_levels(LOG_LVL_ERROR, false, false);
 	seed.state = number;
+	for (size_t i = 0; i < sizeof(noise); i++)
+		noise[i] = (char)seed_next(&seed);
 	options.segment_bytes = (256u << 10) << seed_below(&seed, 5);
 	options.generation_bytes = 8 * (uint64_t)options.segment_bytes;
 	disk = disk_memory(VOLUME_BYTES);
 	committed = 0;
 	start();
+}
+
+static void
+play(uint64_t number)
+{
+	struct err e;
+
+	begin(number);
 	traffic();
 	if (seed_below(&seed, 2) == 0)
 		rest();
 	disk_memory_set_capacity(disk, 0);
 	for (int round = 0; round < 10; round++) {
 		plan_kill(12);
+		if (seed_below(&seed, 3) == 0)
+			memory_traffic();
 		(seed_below(&seed, 3) == 0 ? acknowledgements : traffic)();
 		restart();
 		ck_assert_msg(!raft_store_error(store, &e), "NATSD_SEED=%" PRIx64 ": %s", number, e.text);
@@ -227,14 +256,41 @@ START_TEST(a_purge_commits_after_any_kill)
 	const char *given = getenv("NATSD_SIM_SEEDS");
 	uint64_t first = seed_start("log_space").state, count = given != NULL ? strtoull(given, NULL, 10) : 30 / unit_step(10);
 
-	for (size_t i = 0; i < sizeof(noise); i++)
-		noise[i] = (char)seed_next(&seed);
-	log_set_levels(LOG_LVL_ERROR, false, false);
 	for (uint64_t i = 0; i < count; i++)
 		play(first + i);
 }
 END_TEST
 
+/* Runs the log alone, until the planned kill or until it has nothing more to write. */
+static void
+start_without_groups(void)
+{
+	open_log();
+	group = raft_store_find(store, STR("G"))->raft;
+	expect_committed();
+	raft_store_stop(store, false);
+	stop();
+}
+
+/* The disk has no room for a new copy at each of these starts. */
+START_TEST(an_interrupted_rewrite_is_finished)
+{
+	begin((uint64_t)_i);
+	ck_assert(append(ENTRY_MOST));
+	disk_memory_set_capacity(disk, 0);
+	stop();
+	for (int i = 0; i < 8; i++) {
+		changes_until_kill = 140 + 25 * (unsigned)_i;
+		start_without_groups();
+	}
+	start();
+	ck_assert(append(100));
+	stop();
+	disk_free(disk);
+}
+END_TEST
+
 UNIT_MAIN("log_space",
 	tcase_add_test(tc, a_purge_commits_after_any_kill);
+	tcase_add_loop_test(tc, an_interrupted_rewrite_is_finished, 0, 10);
 )
