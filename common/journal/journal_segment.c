@@ -653,11 +653,12 @@ segment_wipe_all(struct journal *j)
 static void
 forget_oversized(struct journal *j)
 {
-	uint64_t most = j->shrinking && !j->no_room ? j->size : j->options.segment_bytes;
+	bool shrinks = j->shrinking && !j->no_room;
+	uint64_t most = shrinks ? j->size : j->options.segment_bytes;
 
 	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
 		if (s->state == SEGMENT_FREE && s->bytes > most &&
-		    s->bytes <= j->options.commit_bytes && s != j->active) {
+		    (shrinks || s->bytes <= j->options.commit_bytes) && s != j->active) {
 			s->state = SEGMENT_BROKEN;
 			s->last = 0;
 			segment_forget(j, s);
@@ -688,7 +689,7 @@ segment_shrink(struct journal *j)
 		segment_count_free(j);
 	}
 	segment_forget_surplus(j);
-	if (j->no_room || count_segments(j, small + 1, j->options.commit_bytes, false) == 0)
+	if (j->no_room || count_segments(j, small + 1, UINT64_MAX, false) == 0)
 		return (false);
 	j->size = small;
 	j->shrinking = true;
