@@ -207,6 +207,9 @@ delete_copy(struct js_stream *s, const char *reason, struct api_failure *why)
 
 	log_info("JetStream deletes its copy of stream " STREAM_FMT " with %" PRIu64 " message(s): %s", STREAM_ARG(s),
 	    stream_messages(s->stored), reason);
+	/* Just after restart-js the front may still be subscribed to this copy's direct gets, which nobody would answer. */
+	if (s->offline == NULL && (s->config->allow_direct || s->config->mirror_direct))
+		s->js->cluster->loaded_direct_follower = false;
 	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
 	return (rc);
 }
