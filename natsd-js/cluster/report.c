@@ -153,9 +153,6 @@ report_is_joining(const struct asset *a)
 {
 	const struct asset *stream = a->parent != NULL ? a->parent : a;
 	const struct replica *r = asset_replica(stream), *own = asset_replica(a);
-	const char *reason;
 
-	return (r != NULL && own != NULL && own->failure == NULL && stream->applied != NULL &&
-	    r->group.status.leader != 0 && fitness_of(r->stream, &reason) == FITNESS_CATCHING_UP &&
-	    stream->applied->group.desired.set);
+	return (r != NULL && own != NULL && own->failure == NULL && r->group.status.leader != 0 && fitness_is_joining(r));
 }

@@ -148,6 +148,17 @@ fitness_of(const struct js_stream *s, const char **reason)
 	return (v.state);
 }
 
+bool
+fitness_is_joining(const struct replica *r)
+{
+	const struct assignment *as = replica_assignment(r);
+	enum fitness state = fitness_of(r->stream, NULL);
+
+	if (r->log.standing.is_joining)
+		return (state == FITNESS_CATCHING_UP || state == FITNESS_BEHIND);
+	return (state == FITNESS_CATCHING_UP && as != NULL && as->group.desired.set);
+}
+
 /* ---- reports ---- */
 
 static bool
@@ -490,6 +501,7 @@ review_copy(struct replica *r)
 
 	r->cluster->fitness_due |= replica_is_assigned(r) && (state != FITNESS_FIT || st->state != FITNESS_FIT);
 	update_standing(st, state, r->stream->js->now);
+	st->is_joining = state != FITNESS_FIT && fitness_is_joining(r);
 	stream_set_outlook(r->stream->stored, !replica_has_log(r) ? LOSSES_FINAL :
 	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
 	/* A new consumer may have waited for the repair to choose its first sequence. */

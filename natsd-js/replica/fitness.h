@@ -24,6 +24,9 @@ enum fitness fitness_of(const struct js_stream *, const char **reason);
  * still catching up, and this copy has the highest last sequence. */
 bool fitness_has_fetched_most(const struct replica *, const struct peers *);
 
+/* fitness_is_joining - whether a scale-up or move has added this copy, and it has yet to catch up. */
+bool fitness_is_joining(const struct replica *);
+
 /* fitness_may_lead - whether a stream's replica has caught up far enough (sync.h) to serve as the
  * leader now. */
 bool fitness_may_lead(const struct replica *);
@@ -50,6 +53,9 @@ struct standing { /* the health of a stream's replica, as it is acted on and rep
 	 * too long for one. */
 	uint64_t unlisted;
 	bool reported_lag; /* the last report said that this copy lacks log entries */
+	/* A scale-up or move has added this copy, which is still being filled.  That change may
+	 * already have ended, since it waits only for a majority. */
+	bool is_joining;
 	enum { GETS_ANSWERED, GETS_AS_LEADER, GETS_NONE } direct_gets;
 	/* Request for the stream state of members that do not report their lost messages. */
 	struct call poll;

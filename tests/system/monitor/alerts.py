@@ -522,6 +522,26 @@ def a_restore_and_a_new_copy_are_no_problems():
 		true(is_calm_while_copying(c, "S"), "the copying after the restore was not seen")
 
 
+@test(server=False, natsd_only=True)
+def the_slower_of_two_new_copies_is_no_problem():
+	"""The scale-up ends when a majority has the messages."""
+	need_long()
+	with Cluster() as c:
+		c.js.stream(num_replicas=1)
+		c.js.fill(3 * COPIED, size=1000)
+		time.sleep(5)  # for so long any new stream is excused
+		slow = next(node for node in c.others(c.hosts(count=1)[0]) if node is not c.hosts(META)[0])
+		js = c.connect(c.others(slow)[0])
+		js.stream(verb="UPDATE")
+		eventually(lambda: (slow.copy_of("S") or {}).get("messages"), "the first messages")
+		slow.signal_role("js", signal.SIGSTOP)
+		eventually(lambda: "desired" not in js.api("STREAM.INFO.S")["cluster"], "the end of the scale-up")
+		slow.signal_role("js", signal.SIGCONT)
+		found = problems(slow)
+		true(slow.copy_of("S")["messages"] < 3 * COPIED, "the copying was not seen")
+		equal(found.get("stream_fault"), None)
+
+
 @stages("foreign_cluster", "orphan")
 def a_disk_of_another_history(watch):
 	with busy_cluster(watch) as c:
