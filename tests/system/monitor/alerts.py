@@ -13,7 +13,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import SOURCE, Server, Skip, add, becomes, claims, equal, gateways, main, mqtt, need_long, test, true
+from harness import SOURCE, Server, Skip, add, becomes, claims, equal, gateways, main, mqtt, need_long, test, true, wait_until
 from harness.certs import Authority, make
 from harness.cluster import META, PATIENCE, Cluster, eventually
 from harness.installation import installed, program
@@ -499,7 +499,7 @@ def is_calm_while_copying(c, stream):
 				looks += 1
 				equal(problems(node), {})
 		return all(copy and copy["messages"] == COPIED for copy in copies)
-	eventually(is_copied, "all copies")
+	wait_until(is_copied, "all copies", 4 * PATIENCE, every=0.03)
 	return looks > 0
 
 
