@@ -9,7 +9,7 @@ from harness.processes import read_text
 
 # Set by make, which runs many files at once.  A test that runs another file does not pass it on.
 SIDE_BY_SIDE = bool(os.environ.pop("NATSD_SIDE_BY_SIDE", ""))
-RUNNABLE_PER_CPU = 3
+RUNNABLE_PER_CPU = 2
 SAMPLE_S = 0.1
 
 
