@@ -11,6 +11,7 @@ import threading
 from harness.web import Web, get, page
 
 from harness import becomes, equal, main, test, true, wait_until
+from harness.operate import reload
 from harness.wire import QUIET, Client
 
 RFC3339 = re.compile(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$")
@@ -483,6 +484,7 @@ def closed_reasons_in_time_54(server):
 	silent = Client(server, auto_pong=False)
 	silent.until_eof()
 	want = {silent.info["client_id"]: "Stale Connection"}
+	reload(server, 'write_deadline: "0.3s"')  # the next two clients answer no PING either, and must not become stale first
 	slow = Client(server, QUIET, rcvbuf=4096)
 	slow.send("SUB a 1\r\n")
 	slow.flush()
