@@ -9,10 +9,10 @@ import time
 from pathlib import Path
 
 from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
-from harness.cluster import frozen
+from harness.cluster import frozen, is_unserved
 from harness.deaths import ANY_NUMBER, DISK_FAULT
 from harness.files import matching
-from harness.jetstream import SECOND, JetStream
+from harness.jetstream import SECOND, JetStream, code
 from harness.operate import reload
 from harness.storage import crash, create, file_server, store_of
 from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
@@ -398,6 +398,11 @@ def a_purge_cures_a_follower_that_alone_is_full():
 
 @test(server=False, natsd_only=True)
 def a_purge_cures_the_full_disks_of_all_replicas():
+	def publish_while_full():
+		"""A change of leader may cost the reply, and the disks may have room again before the next attempt."""
+		fill_until_noticed(cluster.servers)
+		reply = js.attempt("s.a", "refused", timeout=seconds(6))
+		return reply and not is_unserved(reply) and reply.json
 	with SmallCluster() as cluster:
 		js = cluster.js
 		js.stream()
@@ -405,8 +410,7 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 			js.store("s.a", body="x" * 400000)
 		for node in cluster.servers:
 			wait_until(lambda node=node: sum(f.st_size for f in matching(node.data, "**/*.blk").values()) > 23e6, "the blocks")
-		fill_until_noticed(cluster.servers)
-		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
+		equal(code(wait_until(publish_while_full, "a reply", 30, 0.03)), 10023)
 		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
 
