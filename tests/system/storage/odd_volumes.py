@@ -354,7 +354,7 @@ def smaller_followers_do_not_stop_their_stream():
 		js.send("PUB s.a 0\r\n\r\n" * 120000)
 		js.reaches("S", 120000)
 		cluster.agreed_state()
-		becomes(take_room_and_publish, True, every=0.1, what="an eviction")
+		becomes(take_room_and_publish, True, 120, every=0.1, what="an eviction")  # after about 100 steps
 		js.store("s.a")
 		has_lost_only_its_excess(js, 4 * MIB)
 
