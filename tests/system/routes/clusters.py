@@ -432,9 +432,13 @@ def links_have_no_round_trip_time_at_first(server):
 	for link in links:
 		link.until(b"PING\r\n")
 	equal(times(), ["0s", "0s"])
-	for link in links:
-		link.send("PONG\r\n")
-	wait_until(lambda: "0s" not in times(), "the measurements", every=0.02)
+
+	def is_measured():
+		"""The PING that is timed may follow the route's first."""
+		for link in links:
+			link.send("PONG\r\n")
+		return "0s" not in times()
+	wait_until(is_measured, "the measurements", every=0.02)
 
 
 def stapling(dialler):
