@@ -13,7 +13,22 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import SOURCE, Server, Skip, add, becomes, claims, equal, gateways, main, mqtt, need_long, test, true, wait_until
+from harness import (
+	SOURCE,
+	Server,
+	Skip,
+	add,
+	becomes,
+	claims,
+	equal,
+	gateways,
+	main,
+	mqtt,
+	need_long,
+	test,
+	true,
+	wait_until,
+)
 from harness.certs import Authority, make
 from harness.cluster import META, PATIENCE, Cluster, eventually
 from harness.installation import installed, program
