@@ -526,6 +526,7 @@ def snapshots_travel_in_pieces():
 			js.fill(500, first=first)
 			js.fetch(500)
 		js.stream(verb="UPDATE")
+		c.agreed_state()  # the consumer may have its replicas before the stream has
 		equal(c.agreed_state("S.C"), {"delivered": count, "pending": count})
 		c.elect(c.servers[0], META)
 		c.servers[absent].finish()
