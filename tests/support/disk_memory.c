@@ -36,16 +36,12 @@ tell(struct memory *m)
 void
 memory_bytes_resize(struct bytes *b, size_t len)
 {
-	size_t room = b->room;
-
-	if (len > room) {
-		room = (len * 2 + SECTOR) / SECTOR * SECTOR;
-		b->data = must(realloc(b->data, room));
-		memset(b->data + b->room, 0, room - b->room);
-		b->room = room;
+	if (len > b->room) {
+		b->room = 2 * len;
+		b->data = must(realloc(b->data, b->room));
 	}
-	if (len < b->len)
-		memset(b->data + len, 0, b->len - len);
+	if (len > b->len)
+		memset(b->data + b->len, 0, len - b->len);
 	b->len = len;
 }
 
@@ -198,6 +194,10 @@ change_add(struct node *n, bool is_size, uint64_t number)
 		n->change_room = n->change_room * 2 + 16;
 		n->changes = must(realloc(n->changes, n->change_room * sizeof(*n->changes)));
 	}
+	if (n->change_count == 0)
+		n->changed_end = 0;
+	if (!is_size && number >= n->changed_end)
+		n->changed_end = number + 1;
 	c = &n->changes[n->change_count++];
 	memset(c, 0, sizeof(*c));
 	c->is_size = is_size;
@@ -211,7 +211,7 @@ sector_before(const struct node *n, uint64_t sector, uint8_t *data)
 {
 	size_t at = (size_t)sector * SECTOR, have;
 
-	for (size_t i = n->change_count; i > 0; i--)
+	for (size_t i = sector < n->changed_end ? n->change_count : 0; i > 0; i--)
 		if (!n->changes[i - 1].is_size && n->changes[i - 1].number == sector) {
 			memcpy(data, n->changes[i - 1].data, SECTOR);
 			return;

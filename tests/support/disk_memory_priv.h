@@ -29,7 +29,7 @@ struct change { /* of a file, since its last sync */
 
 struct bytes {
 	uint8_t *data;
-	size_t len, room; /* zeros between len and room */
+	size_t len, room;
 };
 
 struct node {
@@ -38,6 +38,7 @@ struct node {
 	struct bytes now, hard;
 	struct change *changes;
 	size_t change_count, change_room;
+	uint64_t changed_end; /* no change is to this sector or a later one */
 	struct entries names, hard_names; /* of a directory */
 };
 
