@@ -8,7 +8,7 @@ AM_TESTS_ENVIRONMENT = \
 	NATSD_SOURCE='$(abs_top_srcdir)'; export NATSD_SOURCE; \
 	NATSD_TIME_FACTOR=$${NATSD_TIME_FACTOR:-$(TIME_FACTOR)}; export NATSD_TIME_FACTOR; \
 	PYTHONPATH='$(abs_top_srcdir)/tests'; export PYTHONPATH; \
-	PYTHONDONTWRITEBYTECODE=1; export PYTHONDONTWRITEBYTECODE; \
+	PYTHONPYCACHEPREFIX='$(abs_builddir)/pycache'; export PYTHONPYCACHEPREFIX; \
 	PYTHONHASHSEED=0; export PYTHONHASHSEED; \
 	srcdir='$(srcdir)'; export srcdir;
 if SANITIZED
@@ -128,6 +128,8 @@ tests/system/supervisor/crowded.so: tests/system/supervisor/crowded.c
 # Fetches the official clients from their registries into ./clients; without it their tests skip.
 clients:
 	NATSD_CLIENTS=cli $(srcdir)/tests/system/clients/install clients
+clean-local:
+	rm -rf pycache
 clean-local-clients:
 	rm -rf clients
 # Apart from `make check`, since it needs Chromium.
