@@ -663,12 +663,12 @@ release_unneeded(struct journal *j)
 static bool
 trim(struct journal *j)
 {
-	bool quiet = j->written < j->options.first_bytes;
+	bool quiet = j->written < j->options.first_bytes, is_urgent = atomic_exchange(&j->give_space, false);
 
 	j->written = 0;
 	if (quiet)
 		journal_coding_trim(&j->coding);
-	if (!quiet || j->writers == NULL || atomic_load(&j->failed) || !segment_shrink(j))
+	if (!(quiet || is_urgent) || j->writers == NULL || atomic_load(&j->failed) || !segment_shrink(j, is_urgent))
 		return (false);
 	release_unneeded(j);
 	return (atomic_load(&j->released) > j->released_said);

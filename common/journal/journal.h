@@ -234,6 +234,8 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  *	to be durable; at a clean stop.  After 100 ms of quiet the sync thread does so by itself.
  * journal_trim - if less than the smallest segment was written since the last call, the journal goes
  *	back to that size, and removes larger segments as they become free.
+ * journal_give_space - likewise, but whatever was written, and also on a full disk.  There the small segments that replace
+ *	the large ones must fit into the disk's reserve.
  * journal_be_frugal - while this is set, it removes its free segments but for a few, however much is written.
  * journal_want_upkeep - the sync thread calls options.upkeep before its next commit, for other work that waits for the disk,
  *	and then rings the writers' bells.
@@ -252,6 +254,7 @@ uint64_t journal_wiped(const struct journal *);
 bool journal_wiping(const struct journal *);
 void journal_want_commit(struct journal *);
 void journal_trim(struct journal *);
+void journal_give_space(struct journal *);
 void journal_be_frugal(struct journal *, bool);
 void journal_want_upkeep(struct journal *);
 bool journal_error(struct journal *, struct err *);

@@ -148,7 +148,7 @@ struct journal {
 	_Atomic unsigned free_segments, faults;
 	_Atomic uint64_t bytes, spare_bytes;
 	_Atomic uint64_t leave_free;
-	_Atomic bool mark, trim, frugal, use_last, upkeep;
+	_Atomic bool mark, trim, give_space, frugal, use_last, upkeep;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */
@@ -238,7 +238,7 @@ int segment_next(struct journal *, uint64_t first, uint64_t n, struct err *);
 /* segment_prepare - a step towards one that is ready, filled with zeros; false: none was needed or possible. */
 bool segment_prepare(struct journal *);
 /* segment_shrink - to the smallest size.  true: a commit is needed before larger ones can go. */
-bool segment_shrink(struct journal *);
+bool segment_shrink(struct journal *, bool even_if_full);
 void segment_forget_surplus(struct journal *); /* removes the free ones beyond the spares */
 /* segment_blank_fill - a file without a header gets its size and zeros.
  * segment_recycle - those that hold nothing above `released`, which is durable, are free. */

@@ -649,11 +649,10 @@ segment_wipe_all(struct journal *j)
 	segment_wipe_free(j);
 }
 
-/* Those that were made for one large commit, or for more traffic than there is now. */
+/* Removes the free segments that were made for one large commit, and if the journal `shrinks`, all above the present size. */
 static void
-forget_oversized(struct journal *j)
+forget_oversized(struct journal *j, bool shrinks)
 {
-	bool shrinks = j->shrinking && !j->no_room;
 	uint64_t most = shrinks ? j->size : j->options.segment_bytes;
 
 	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
@@ -680,7 +679,7 @@ segment_forget_surplus(struct journal *j)
 }
 
 bool
-segment_shrink(struct journal *j)
+segment_shrink(struct journal *j, bool even_if_full)
 {
 	uint32_t small = segment_size_for(j, 0);
 
@@ -689,20 +688,22 @@ segment_shrink(struct journal *j)
 		segment_count_free(j);
 	}
 	segment_forget_surplus(j);
-	if (j->no_room || count_segments(j, small + 1, UINT64_MAX, false) == 0)
+	if ((j->no_room && !even_if_full) || count_segments(j, small + 1, UINT64_MAX, false) == 0)
 		return (false);
 	j->size = small;
 	j->shrinking = true;
 	/* Neither a spare nor the active one is given up for a file that does not exist yet. */
-	while (count_segments(j, small, small, true) < SPARE_SEGMENTS && segment_grow(j, 0, false, NULL) != NULL)
+	while (count_segments(j, small, small, true) < SPARE_SEGMENTS &&
+	    segment_grow(j, even_if_full ? SPARE_SEGMENTS : 0, even_if_full, NULL) != NULL)
 		;
-	forget_oversized(j);
+	even_if_full &= count_segments(j, small, small, true) >= SPARE_SEGMENTS;
+	forget_oversized(j, !j->no_room || even_if_full);
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE && j->active->bytes > small &&
 	    j->active->last != 0 &&
 	    (count_segments(j, small, small, true) > 0 || segment_grow(j, 0, false, NULL) != NULL))
 		j->active->state = SEGMENT_FULL;
 	segment_count_free(j);
-	return (!j->no_room);
+	return (!j->no_room || even_if_full);
 }
 
 void
@@ -720,5 +721,5 @@ segment_recycle(struct journal *j, uint64_t released)
 	}
 	forget_broken(j);
 	segment_wipe_free(j);
-	forget_oversized(j);
+	forget_oversized(j, j->shrinking && !j->no_room);
 }

@@ -81,6 +81,13 @@ journal_trim(struct journal *j)
 }
 
 void
+journal_give_space(struct journal *j)
+{
+	atomic_store(&j->give_space, true);
+	journal_trim(j);
+}
+
+void
 journal_want_upkeep(struct journal *j)
 {
 	atomic_store(&j->upkeep, true);

@@ -242,7 +242,7 @@ space_upkeep(void *first)
 	store->commit->space.was_refused = is_no_space(&why);
 }
 
-/* Beyond its least size, the reserve must not be what makes the disk tight.  It gives no space to a disk that is. */
+/* Beyond its least size, the reserve must not be what makes the disk tight. */
 static uint64_t
 reserve_bytes_due(const struct store *store, const struct totals *t, const struct space_gauge *g, bool may_shrink)
 {
@@ -274,6 +274,31 @@ resize_reserve(struct store *store, uint64_t bytes, struct mono now)
 		before = reserve_status(store->below).bytes;
 		space_upkeep(store);
 	} while (reserve_status(store->below).bytes > before && reserve_status(store->below).bytes < bytes);
+}
+
+/* Whether the disk is full, and traffic has left the reserve larger than it need be now, by enough to let messages in again. */
+static bool
+has_idle_space(const struct store *store, const struct totals *t)
+{
+	const struct space *x = &store->commit->space;
+
+	return (x->level >= LEVEL_CLEARING && t->waits <= COVER_LEAST / 2 &&
+	    x->reserve_seen >= reserve_bytes_for(store, t, COVER_LEAST) + sizes_margin(store));
+}
+
+/*
+ * Takes the journal and the reserve back to their sizes at rest, which suffice for removals even if another program takes the
+ * difference.  The reserve cannot shrink while it holds the former write cache.  The journal had room for the same bytes, so its
+ * files go first, and the reserve empties into them.
+ */
+static void
+give_idle_space(struct store *store, const struct totals *t, struct mono now)
+{
+	store->commit->space.cover = 0;
+	if (reserve_status(store->below).used > 0)
+		journal_give_space(store->journal);
+	else
+		resize_reserve(store, reserve_bytes_for(store, t, COVER_LEAST), now);
 }
 
 /* A write that has gone to the reserve is the first sign that another program has filled the disk. */
@@ -311,8 +336,12 @@ space_turn(struct store *store, struct mono now)
 	if (store->options.reserve == 0 || store->options.read_only)
 		return (false);
 	t = add_up(store);
-	if (is_look_due(store, &t, now) && look(store, &t, &g, now) && reserve_status(store->below).used == 0)
-		resize_reserve(store, reserve_bytes_due(store, &t, &g, may_shrink), now);
+	if (is_look_due(store, &t, now) && look(store, &t, &g, now)) {
+		if (has_idle_space(store, &t))
+			give_idle_space(store, &t, now);
+		else if (reserve_status(store->below).used == 0)
+			resize_reserve(store, reserve_bytes_due(store, &t, &g, may_shrink), now);
+	}
 	return (reserve_status(store->below).used > 0 && !mono_before(now, x->drain_at));
 }
 

@@ -77,6 +77,8 @@ class Plan:
 			self.rounds.append(self.draw_round(pick(["once", "continuous"] + ([] if spacious else ["streams"]))))
 		# Bytes that are published at once when another program has just filled the volumes.  Its own generator keeps pinned seeds as they are.
 		self.flood = random.Random(f"flood {seed}").choice([0, 3, 8]) * MIB
+		# Bytes that are published just before that, and so are still in the write cache.
+		self.rush = random.Random(f"rush {seed}").choice([0, 40, 60]) * MIB if spacious else 0
 
 	def odds(self, probability):
 		return self.chance.random() < probability

@@ -78,6 +78,8 @@ class History:
 			self.fill_by_busy_streams()
 			self.publish(self.probe, self.plan.room)
 		else:
+			if self.plan.rush:
+				self.note(f"a rush of publishes: {dict(self.burst(self.probe, self.plan.rush))}")
 			self.note(f"another program fills the volume: {filler}")
 			self.site.start_filler(filler == "continuous")
 			if self.plan.flood:

@@ -5,6 +5,8 @@
 #include "config.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "natsd-js/store/find/filter.h"
@@ -388,6 +390,55 @@ START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
 }
 END_TEST
 
+/* No time passes, so the messages stay in the write cache if they fit. */
+static void
+rush(uint64_t bytes)
+{
+	for (uint64_t sent = 0; sent < bytes; sent += sizeof(payload))
+		overwrite(0, sizeof(payload), &(uint64_t){ 0 });
+}
+
+/*
+ * The disk fills while the write cache holds 6 - _i / 4 MiB.  With bit 0 of _i, the other program
+ * goes on taking all free space for a while.  With bit 1, the store restarts before the removal.
+ */
+START_TEST(a_removal_cures_a_disk_that_filled_under_a_large_write_cache)
+{
+	uint64_t first, cached = (6 - (unsigned)_i / 4) * MIB, removed = 3 * MIB / sizeof(payload), count;
+
+	configure(1u << 20);
+	options.journal.segment_bytes = 2 * MIB;
+	options.write_cache = 16 * MIB;
+	options.reserve = UINT64_MAX;
+	begin();
+	rush(12 * MIB);
+	pass_seconds(3);
+	rush(cached);
+	fill_disk();
+	for (unsigned i = 0; i < 50; i++) {
+		turn(100);
+		if (_i & 1)
+			fill_disk();
+	}
+	if (_i & 2) {
+		store_abandon(store);
+		ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
+		stream = stream_find(store, STR("A"), STR("S"));
+	}
+	first = stream_first_seq(stream);
+	count = stream_messages(stream);
+	ck_assert_uint_ge(count * sizeof(payload), 12 * MIB + cached);
+	for (uint64_t seq = first; seq < first + removed; seq++) {
+		ck_assert(stream_remove(stream, seq, NULL) == RESULT_OK);
+		turn(0);
+	}
+	pass_seconds(8);
+	ck_assert_msg(!store_is_full(store), "%" PRIu64 " KiB are lacking", store_shortfall(store) >> 10);
+	ck_assert_uint_eq(stream_messages(stream), count - removed);
+	end();
+}
+END_TEST
+
 START_TEST(a_filtered_purge_of_large_messages_keeps_to_its_slices)
 {
 	enum result result = RESULT_AGAIN;
@@ -546,5 +597,6 @@ UNIT_MAIN("store_space",
     tcase_add_loop_test(tc, overwrites_leave_room_for_compaction, 0, 4);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
     tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
+    tcase_add_loop_test(tc, a_removal_cures_a_disk_that_filled_under_a_large_write_cache, 0, getenv("NATSD_LONG") != NULL ? 24 : 4);
     tcase_add_test(tc, a_filtered_purge_of_large_messages_keeps_to_its_slices);
     tcase_add_loop_test(tc, a_removal_frees_space_after_the_reserve_was_taken, 0, 2);)
