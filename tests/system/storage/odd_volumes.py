@@ -382,6 +382,7 @@ def nothing_is_evicted_for_another_program():
 		js.stream("T", max_bytes=MIB)
 		js.fill(100000)
 		js.fill(40000, "t.a")
+		js.restart()  # so that no checkpoint and no shrinking journal frees space just after the fill
 		fill_folder(folder)
 		becomes(lambda: "error" in health(js.server), True)
 		before = [js.state(name)["first_seq"] for name in "ST"]
