@@ -90,10 +90,9 @@ void
 resume_generation(struct raft_store *s, const struct replay_outcome *found)
 {
 	struct stored_group *g = interrupted_group(s, found->image);
-	uint64_t bytes = missing_bytes(s, found);
 
 	s->generation.is_inherited = true;
-	s->generation.has_ended = !store_has_room(s, bytes + bytes / 8);
+	s->generation.has_ended = !room_to_finish(s, missing_bytes(s, found));
 	if (!s->generation.has_ended && g != NULL)
 		finish_image(g, found);
 	store_write_mark(s, RECORD_RESUMED, &(uint64_t){ 0 }, 0);

@@ -173,60 +173,6 @@ lacks_images(const struct raft_store *s)
 	return (oldest != NULL && oldest->generation != s->generation.number);
 }
 
-static uint64_t
-held_bytes(const struct raft_store *s)
-{
-	return (s->host->file_bytes + s->by_key.count * IMAGE_FRAME);
-}
-
-/* Whether the journal is large compared with the free space.  It should then shrink, because the
- * streams' space was granted on the assumption of a small journal. */
-static bool
-crowds_disk(const struct raft_store *s)
-{
-	return (journal_bytes(s->spool.journal) > s->host->free_bytes / 2);
-}
-
-static uint64_t
-small_segment(const struct raft_store *s)
-{
-	return (MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes));
-}
-
-static uint64_t
-owned_room(const struct raft_store *s)
-{
-	return (reserve_status(s->reserve.disk).free + journal_spare_bytes(s->spool.journal));
-}
-
-/* The journal keeps one segment spare. */
-bool
-store_has_room(const struct raft_store *s, uint64_t bytes)
-{
-	uint64_t needed = bytes + small_segment(s), owned = owned_room(s);
-
-	return (needed <= owned || needed - owned <= s->host->free_bytes);
-}
-
-/*
- * Whether there is room to rewrite all groups, and for `more` bytes.  A quarter is added for the
- * unused ends of segments, and one segment for a restart on the way.
- */
-static bool
-has_room_for_images(const struct raft_store *s, uint64_t more)
-{
-	uint64_t bytes = held_bytes(s) + s->spool.written - s->host->synced;
-
-	return (store_has_room(s, bytes + bytes / 4 + small_segment(s) + more));
-}
-
-/* A rewrite that ran out of space would block every later record.  One no larger than other writes is always tried. */
-static bool
-may_begin_generation(const struct raft_store *s)
-{
-	return (held_bytes(s) < small_segment(s) / 2 || has_room_for_images(s, 0));
-}
-
 /*
  * Whether to begin a new generation: write a full copy (image) of every group, and release the
  * older records.  Images make up at most a third of all writes, or half on a nearly full disk, and
@@ -240,14 +186,12 @@ generation_is_due(const struct raft_store *s)
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
 
-	/* It was put off at the start, or soon there will be no room for it. */
-	if (s->generation.is_inherited ||
-	    (bytes >= held_bytes(s) + held_bytes(s) / 8 + small_segment(s) / 2 && !has_room_for_images(s, 2 * small_segment(s))))
+	if (s->generation.is_inherited || room_runs_out(s, bytes))
 		return (true);
-	if (crowds_disk(s) && bytes >= MIN(s->options.segment_bytes, MAX(s->host->free_bytes, QUIET_BYTES)) + 2 * held_bytes(s))
+	if (room_is_crowded(s) && bytes >= MIN(s->options.segment_bytes, MAX(s->host->free_bytes, QUIET_BYTES)) + 2 * room_held_bytes(s))
 		return (true);
-	return (bytes >= MAX(s->options.generation_bytes, 3 * MAX(s->generation.image_bytes, held_bytes(s) / 2)) ||
-	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
+	return (bytes >= MAX(s->options.generation_bytes, 3 * MAX(s->generation.image_bytes, room_held_bytes(s) / 2)) ||
+	    bytes >= MAX(s->options.generation_bytes / 16, 10 * room_held_bytes(s)));
 }
 
 /* Whether the journal has been nearly idle since the last call, and is much larger than what the
@@ -258,7 +202,7 @@ is_oversized(struct raft_store *s)
 	bool quiet = s->spool.written - s->reviewed < QUIET_BYTES;
 
 	s->reviewed = s->spool.written;
-	return (quiet && !s->spool.is_cramped && journal_bytes(s->spool.journal) > 8 * QUIET_BYTES + 10 * held_bytes(s));
+	return (quiet && !s->spool.is_cramped && journal_bytes(s->spool.journal) > 8 * QUIET_BYTES + 10 * room_held_bytes(s));
 }
 
 static void
@@ -300,10 +244,10 @@ raft_store_submit(struct raft_store *s)
 	/* On a nearly full disk no segment is removed, since another program could take its space. */
 	if (review && !s->spool.is_cramped)
 		journal_trim(s->spool.journal);
-	journal_be_frugal(s->spool.journal, crowds_disk(s) && !s->spool.is_cramped);
-	if (log_reserve_wants_work(&s->reserve, held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes, s->host->now))
+	journal_be_frugal(s->spool.journal, room_is_crowded(s) && !s->spool.is_cramped);
+	if (log_reserve_wants_work(&s->reserve, room_held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes, s->host->now))
 		journal_want_upkeep(s->spool.journal);
-	if (s->generation.has_ended && (generation_is_due(s) || (review && is_oversized(s))) && may_begin_generation(s))
+	if (s->generation.has_ended && (generation_is_due(s) || (review && is_oversized(s))) && room_to_rewrite(s))
 		begin_generation(s);
 	if (!s->generation.has_ended)
 		continue_generation(s);
@@ -318,31 +262,6 @@ uint64_t
 raft_store_synced(struct raft_store *s)
 {
 	return (spool_synced(&s->spool));
-}
-
-/* On a full disk the logs move into the reserve with their next rewrite, so they count against it already. */
-static uint64_t
-reserve_left(const struct raft_store *s)
-{
-	struct reserve_status status = reserve_status(s->reserve.disk);
-
-	return (MIN(status.free, status.bytes - MIN(held_bytes(s) + small_segment(s), status.bytes)));
-}
-
-void
-raft_store_measure(struct raft_store *s)
-{
-	if (disk_space(s->reserve.disk, DISK_ROOT, &s->host->free_bytes) != 0)
-		s->host->free_bytes = UINT64_MAX;
-	s->host->reserve_grows = log_reserve_will_grow(&s->reserve, held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes);
-	s->host->reserve_bytes = reserve_left(s);
-	s->spool.is_cramped = s->host->free_bytes < held_bytes(s) + s->options.segment_bytes;
-}
-
-bool
-raft_store_uses_reserve(struct raft_store *s)
-{
-	return (reserve_status(s->reserve.disk).used > 0);
 }
 
 bool
@@ -379,7 +298,7 @@ begin_writing(struct raft_store *s, const struct replay_outcome *found)
 	struct stored_group *g;
 
 	raft_store_measure(s);
-	if (found->damaged || (may_begin_generation(s) && !(s->spool.is_cramped && lacks_images(s))))
+	if (found->damaged || (room_to_rewrite(s) && !(s->spool.is_cramped && lacks_images(s))))
 		begin_generation(s);
 	else
 		resume_generation(s, found);
@@ -442,16 +361,6 @@ raft_store_has_other_key(const struct raft_store *s)
 	return (journal_wiping(s->spool.journal));
 }
 
-/* Whether the logs of memory streams fit on the disk.  If not, the next run fetches them from other servers, as after a crash. */
-static bool
-has_room_to_suspend(struct raft_store *s)
-{
-	uint64_t bytes = s->host->log_bytes + s->host->snapshot_bytes - s->host->file_bytes;
-
-	raft_store_measure(s);
-	return (bytes < small_segment(s) / 2 || has_room_for_images(s, bytes + bytes / 4 + 2 * small_segment(s)));
-}
-
 static void
 suspend(struct raft_store *s)
 {
@@ -475,7 +384,7 @@ suspend(struct raft_store *s)
 void
 raft_store_stop(struct raft_store *s, bool restart)
 {
-	if (restart && has_room_to_suspend(s))
+	if (restart && room_to_suspend(s))
 		suspend(s);
 	if (!wait_for_disk(s))
 		return;

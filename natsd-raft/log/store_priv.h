@@ -75,8 +75,17 @@ void store_drop(struct stored_group *); /* unlists and frees the group; NULL is 
 void store_write_mark(struct raft_store *, uint16_t type, const uint64_t *words, size_t count); /* a record of no group */
 void store_write_image(struct stored_group *); /* writes the group in full */
 void store_end_image(struct stored_group *);   /* writes the last record of such a full copy */
-/* Whether free space, the reserve and free segments can together take so many bytes. */
-bool store_has_room(const struct raft_store *, uint64_t bytes);
+
+/* room.c */
+uint64_t room_held_bytes(const struct raft_store *); /* the size of a full copy of all groups */
+/* Whether the journal is large compared with the free space.  It should then shrink, because the
+ * streams' space was granted on the assumption of a small journal. */
+bool room_is_crowded(const struct raft_store *);
+bool room_to_rewrite(const struct raft_store *); /* a rewrite of all groups may begin */
+bool room_to_finish(const struct raft_store *, uint64_t missing_bytes); /* an interrupted rewrite may go on */
+bool room_to_suspend(struct raft_store *); /* the logs of memory streams can be saved for a restart */
+/* Whether a rewrite would free space, given the bytes written since the last began, and will soon not fit. */
+bool room_runs_out(const struct raft_store *, uint64_t generation_bytes);
 
 struct replay_outcome {
 	bool suspended; /* the last record is that of an orderly restart */

@@ -1,0 +1,108 @@
+/* Measures the disk for the Raft log, and decides whether there is room to rewrite its groups. */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include "common/reserve/reserve.h"
+#include "natsd-raft/log/store_priv.h"
+
+uint64_t
+room_held_bytes(const struct raft_store *s)
+{
+	return (s->host->file_bytes + s->by_key.count * IMAGE_FRAME);
+}
+
+bool
+room_is_crowded(const struct raft_store *s)
+{
+	return (journal_bytes(s->spool.journal) > s->host->free_bytes / 2);
+}
+
+static uint64_t
+small_segment(const struct raft_store *s)
+{
+	return (MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes));
+}
+
+static uint64_t
+owned_room(const struct raft_store *s)
+{
+	return (reserve_status(s->reserve.disk).free + journal_spare_bytes(s->spool.journal));
+}
+
+/* Whether free space, the reserve and free segments can together take so many bytes.  The journal keeps one segment spare. */
+static bool
+has_room(const struct raft_store *s, uint64_t bytes)
+{
+	uint64_t needed = bytes + small_segment(s), owned = owned_room(s);
+
+	return (needed <= owned || needed - owned <= s->host->free_bytes);
+}
+
+/*
+ * Whether there is room to rewrite all groups, and for `more` bytes.  A quarter is added for the
+ * unused ends of segments, and one segment for a restart on the way.
+ */
+static bool
+has_room_for_images(const struct raft_store *s, uint64_t more)
+{
+	uint64_t bytes = room_held_bytes(s) + s->spool.written - s->host->synced;
+
+	return (has_room(s, bytes + bytes / 4 + small_segment(s) + more));
+}
+
+/* A rewrite that ran out of space would block every later record.  One no larger than other writes is always tried. */
+bool
+room_to_rewrite(const struct raft_store *s)
+{
+	return (room_held_bytes(s) < small_segment(s) / 2 || has_room_for_images(s, 0));
+}
+
+bool
+room_to_finish(const struct raft_store *s, uint64_t missing_bytes)
+{
+	return (has_room(s, missing_bytes + missing_bytes / 8));
+}
+
+/* Whether the logs of memory streams fit on the disk.  If not, the next run fetches them from other servers, as after a crash. */
+bool
+room_to_suspend(struct raft_store *s)
+{
+	uint64_t bytes = s->host->log_bytes + s->host->snapshot_bytes - s->host->file_bytes;
+
+	raft_store_measure(s);
+	return (bytes < small_segment(s) / 2 || has_room_for_images(s, bytes + bytes / 4 + 2 * small_segment(s)));
+}
+
+bool
+room_runs_out(const struct raft_store *s, uint64_t generation_bytes)
+{
+	uint64_t held = room_held_bytes(s);
+
+	return (generation_bytes >= held + held / 8 + small_segment(s) / 2 && !has_room_for_images(s, 2 * small_segment(s)));
+}
+
+/* On a full disk the logs move into the reserve with their next rewrite, so they count against it already. */
+static uint64_t
+reserve_left(const struct raft_store *s)
+{
+	struct reserve_status status = reserve_status(s->reserve.disk);
+
+	return (MIN(status.free, status.bytes - MIN(room_held_bytes(s) + small_segment(s), status.bytes)));
+}
+
+void
+raft_store_measure(struct raft_store *s)
+{
+	if (disk_space(s->reserve.disk, DISK_ROOT, &s->host->free_bytes) != 0)
+		s->host->free_bytes = UINT64_MAX;
+	s->host->reserve_grows = log_reserve_will_grow(&s->reserve, room_held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes);
+	s->host->reserve_bytes = reserve_left(s);
+	s->spool.is_cramped = s->host->free_bytes < room_held_bytes(s) + s->options.segment_bytes;
+}
+
+bool
+raft_store_uses_reserve(struct raft_store *s)
+{
+	return (reserve_status(s->reserve.disk).used > 0);
+}
