@@ -154,5 +154,6 @@ report_is_joining(const struct asset *a)
 	const struct asset *stream = a->parent != NULL ? a->parent : a;
 	const struct replica *r = asset_replica(stream), *own = asset_replica(a);
 
-	return (r != NULL && own != NULL && own->failure == NULL && r->group.status.leader != 0 && fitness_is_joining(r));
+	return (r != NULL && own != NULL && own->failure == NULL && r->group.status.leader != 0 && fitness_is_joining(r) &&
+	    !catchup_is_stuck(r));
 }

@@ -14,6 +14,7 @@
 
 #define STALL_NS	   (5 * NS_PER_S)
 #define RETRY_NS	   NS_PER_S
+#define STUCK_NS	   (6 * STALL_NS)
 
 struct catchup {
 	struct stream_summary goal;
@@ -23,6 +24,7 @@ struct catchup {
 	struct call call;
 	uint64_t leader;	  /* that was asked */
 	int64_t ask_at;
+	int64_t progress_at; /* when the catch-up began, or last stored a message */
 };
 
 /* ---- removing ---- */
@@ -121,6 +123,7 @@ take(struct request *rq, void *replica)
 		if (op_is_lost_range(rq->msg.payload))
 			stream_inherit_losses(r->stream->stored, range.first);
 		request_reply(rq, STR_NONE, STR_NONE);
+		c->progress_at = rq->js->now;
 		c->ask_at = rq->js->now + STALL_NS;
 		js_signal(rq->js, WAIT_PEER);
 	} else if (r->failure != NULL) {
@@ -184,6 +187,7 @@ begin(struct replica *r)
 {
 	r->log.catchup = must_alloc(sizeof(*r->log.catchup));
 	r->log.catchup->goal.deleted = r->log.catchup->note = BUF_UNBOUNDED;
+	r->log.catchup->progress_at = r->stream->js->now;
 	return (&r->log.catchup->goal);
 }
 
@@ -194,6 +198,12 @@ lack_messages(struct replica *r)
 	replica_sync(r, SYNC_LACKS_MESSAGES);
 	log_info("Catchup for " REPLICA_FMT " up to sequence %" PRIu64, REPLICA_ARG(r), r->log.catchup->goal.last_seq);
 	fitness_review(r);
+}
+
+bool
+catchup_is_stuck(const struct replica *r)
+{
+	return (r->log.catchup != NULL && r->stream->js->now - r->log.catchup->progress_at >= STUCK_NS);
 }
 
 void

@@ -575,6 +575,7 @@ enum result catchup_remove(struct js_stream *, uint64_t below, struct buf *range
 /* catchup_give_up - logs the messages up to `last` as lost and skips them, because no member has
  * them. */
 enum result catchup_give_up(struct replica *, uint64_t last);
+bool catchup_is_stuck(const struct replica *); /* several requests to the leader have brought no message */
 void catchup_cancel(struct replica *);
 
 void catchup_take_request(struct request *, void *replica);

@@ -557,6 +557,23 @@ def the_slower_of_two_new_copies_is_no_problem():
 		equal(found.get("stream_fault"), None)
 
 
+@test(server=False, natsd_only=True)
+def a_new_copy_that_gets_no_messages_is_a_problem():
+	need_long()
+	with Cluster() as c:
+		c.js.stream(num_replicas=1)
+		c.js.fill(10)
+		stuck = c.others(c.leader())[0]
+		stuck.finish()
+		stuck.configure(stuck.text.replace("pool_size: 1", 'pool_size: 1, permissions { export { deny: "$JSC.SYNC.*" } }'))
+		c.recover()
+		c.await_online(stuck)
+		c.js.stream(verb="UPDATE")
+		wait_until(lambda: "stream_fault" in problems(stuck), "the problem", 2 * PATIENCE, every=0.5)
+		reload(stuck, stuck.text)
+		becomes(lambda: problems(stuck), {}, PATIENCE)
+
+
 @stages("foreign_cluster", "orphan")
 def a_disk_of_another_history(watch):
 	with busy_cluster(watch) as c:
