@@ -87,6 +87,9 @@ step_down(struct api_call *c, const struct asked *asked)
 		return (api_succeed(c, NULL));
 	if (choose_successor(c, g, &asked->placement, &successor) != 0)
 		return (-1);
+	/* Waiting for that server would hold up the publishes to the consumer's stream. */
+	if (r != NULL && r->consumer != NULL && successor != 0 && !node_is_online(r->cluster, successor))
+		successor = 0;
 	if (r != NULL)
 		replica_step_down(r, successor);
 	else

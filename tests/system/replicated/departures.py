@@ -6,7 +6,7 @@ import signal
 import time
 
 from harness import LONG, Skip, add, equal, true, wait_until
-from harness.cluster import Shared
+from harness.cluster import META, Shared
 
 WINDOW = 32
 ROUNDS = 16 if LONG else 4  # in one round, no publish may happen to be on its way
@@ -109,6 +109,22 @@ def answers_all_without_the_preferred_successor(c):
 	if unanswered and took > 1 + ROUTE_SECONDS:
 		raise Skip("the machine is too slow for the time that a leader waits")
 	equal(unanswered, 0, "publishes without a reply")
+
+
+@shared.case(natsd_only=True, long=True)
+def a_consumer_does_not_wait_for_a_stopped_successor(c):
+	"""Publishes to its stream would wait too."""
+	c.js.stream()
+	c.js.consumer()
+	leader, _, stopped = c.servers
+	c.elect(leader, META, "S", "S.C")
+	c.hosts("S.C")
+	stopped.stop()
+	wait_until(lambda: any(r.get("offline") for r in c.group("S")["replicas"]), "the offline server")
+	began = time.monotonic()
+	c.js.api("CONSUMER.LEADER.STEPDOWN.S.C", {"placement": {"preferred": stopped.name}})
+	c.js.store("s.a")
+	true((took := time.monotonic() - began) < 0.9, f"the step-down and a publish took {took:.1f} s")
 
 
 def answers_all_after_a_pause_of_jetstream(c):
