@@ -45,12 +45,25 @@ until(bool (*condition)(void), const char *what)
 	}
 }
 
+static natsOptions *
+make_options(const char *url)
+{
+	natsOptions *options = NULL;
+
+	check(natsOptions_Create(&options));
+	check(natsOptions_SetURL(options, url));
+	check(natsOptions_SetTimeout(options, WAIT_MS));
+	return (options);
+}
+
 static natsConnection *
 dial(const char *url)
 {
 	natsConnection *nc = NULL;
+	natsOptions *options = make_options(url);
 
-	check(natsConnection_ConnectTo(&nc, url));
+	check(natsConnection_Connect(&nc, options));
+	natsOptions_Destroy(options);
 	return (nc);
 }
 
@@ -190,10 +203,8 @@ drain(const char *url)
 {
 	natsConnection *a = dial(url), *b = NULL;
 	natsSubscription *sub = NULL;
-	natsOptions *options = NULL;
+	natsOptions *options = make_options(url);
 
-	check(natsOptions_Create(&options));
-	check(natsOptions_SetURL(options, url));
 	check(natsOptions_SetClosedCB(options, on_closed, NULL));
 	check(natsConnection_Connect(&b, options));
 	check(natsConnection_Subscribe(&sub, b, "d", count, &counts[0]));
@@ -225,11 +236,9 @@ reconnect(const char *url)
 {
 	natsConnection *nc = NULL;
 	natsSubscription *sub = NULL;
-	natsOptions *options = NULL;
+	natsOptions *options = make_options(url);
 	natsMsg *m = NULL;
 
-	check(natsOptions_Create(&options));
-	check(natsOptions_SetURL(options, url));
 	check(natsOptions_SetReconnectWait(options, 20));
 	check(natsOptions_SetReconnectJitter(options, 1, 1));
 	check(natsOptions_SetMaxReconnect(options, 10000));

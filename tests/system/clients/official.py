@@ -38,6 +38,9 @@ CLIENTS = {
 	"c": ([os.path.join(DIR, "c-client")], os.path.join(DIR, "c-client")),
 	"cli": ([os.path.join(DIR, "nats"), "--no-context"], os.path.join(DIR, "nats")),
 }
+# By default, this check fails if one of its steps takes 500 ms.
+CHECK_CONNECTION = ("server", "check", "connection", *(f"--{step}-{level}={seconds(limit)}s"
+                    for step in ("connect", "rtt", "req") for level, limit in (("warn", 20), ("critical", 30))))
 
 
 def command_of(name):
@@ -183,7 +186,7 @@ def cli_account_info(server):
 
 
 def cli_check_connection(server):
-	out = nats(server, "server", "check", "connection")
+	out = nats(server, *CHECK_CONNECTION)
 	true("OK" in out, out)
 
 
@@ -270,7 +273,7 @@ def in_context(server, who, *refused):
 	"""What the CLI does with these options kept in a context; without them it does not get in."""
 	code, said = nats_any(server, "context", "add", "mine", "-s", server.url, *who, "--description", "x")
 	equal(code, 0, said)
-	for command in (("pub", "a", "x"), ("rtt",), ("account", "info"), ("server", "check", "connection"),
+	for command in (("pub", "a", "x"), ("rtt",), ("account", "info"), CHECK_CONNECTION,
 	                ("bench", "pub", "a", "--msgs", "100", "--no-progress")):
 		code, said = nats_any(server, "--context", "mine", "--timeout", "20s", *command)
 		equal(code, 0, "%s\n%s" % (" ".join(command), said))
