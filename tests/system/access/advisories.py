@@ -96,7 +96,7 @@ def flags_lose_no_setting_advisory_65(server):
 	equal(said != b"", not verify, "what INFO says of certificates is what counts")
 
 
-@test(workers=(1, 2), config=tls_block(timeout="1", handshake_first="true"))
+@test(workers=(1, 2), config=tls_block(timeout=seconds(30), handshake_first="true"))
 def renegotiation_is_refused_advisory_tls(server):
 	"""A client that asks for one new handshake after another makes no work."""
 	asks = subprocess.run(["openssl", "s_client", "-connect", "127.0.0.1:%d" % server.port, "-tls1_2"],

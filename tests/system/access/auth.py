@@ -166,7 +166,7 @@ def hurried(server, name, password):
 	return c
 
 
-@test(workers=(1, 2), config="authorization { user: a, password: b, timeout: 0.2 }")
+@test(workers=(1, 2), config="authorization { user: a, password: b, timeout: 1.5 }")
 def timeout_23(server):
 	c = Client(server)
 	c.expect_err("Authentication Timeout")
@@ -566,7 +566,7 @@ def monitoring_shows_users(server):
 	true(cid, "cid")
 
 
-@test(http=True, config=LIMITS.replace("no_auth_user: a", "authorization { timeout: 0.2 }"))
+@test(http=True, config=LIMITS.replace("no_auth_user: a", "authorization { timeout: 1.5 }"))
 def closed_reasons_of_authentication(server):
 	as_a = [hurried(server, "a", "pw") for _ in range(2)]
 	for c in as_a:

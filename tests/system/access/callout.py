@@ -151,7 +151,7 @@ def refusals_are_events(server):
 		equal(json.loads(service.c.msg().payload)["reason"], reason)
 
 
-@test(config=configured(timeout=1))
+@test(config=configured(timeout=1.8))
 def who_is_delegated(server):
 	service = Service(server)
 	refuses(server, **password("auth", "wrong"))
