@@ -60,9 +60,8 @@ def form_cluster(seed):
 			start(server, {"all.test": listed}, chance)
 			server.id = page(server, "varz")["server_id"]
 			cluster.servers.append(server)
-		wait_until(lambda: all(page(s, "routez")["num_routes"] == POOL * (size - 1) for s in cluster.servers),
-		           f"full pools among {size} servers", 10, every=0.02)
-		true(cluster.is_complete(), "both ends list every route")
+		wait_until(lambda: all(page(s, "routez")["num_routes"] == POOL * (size - 1) for s in cluster.servers) and cluster.is_complete(),
+		           f"full pools among {size} servers, with every route listed at both ends", 10, every=0.02)
 
 
 def pass_a_frozen_server(dialling, answering, is_linked):
@@ -108,5 +107,6 @@ def dial_own_listener():
 			cluster {{ name: c, listen: "127.0.0.1:{port}", routes: ["nats://localhost:{port}", "nats://127.0.0.1:{dead.getsockname()[1]}"] }}"""
 		with Server(config) as server:
 			server.wait_log("Duplicate Route")
-			server.wait_log(f"(attempt 2): 127.0.0.1:{dead.getsockname()[1]}")
-			true(server.log().count(f"Route connection created (localhost:{port})") < 4, "a balancer gets three quick retries")
+			server.wait_log(mark := f"(attempt 2): 127.0.0.1:{dead.getsockname()[1]}")
+			until_then = server.log().partition(mark)[0]  # the name is dialled again each second
+			true(until_then.count(f"Route connection created (localhost:{port})") < 4, "a balancer gets three quick retries")

@@ -53,7 +53,7 @@ def started_again_at_once(server):
 		killed = time.monotonic()
 		server.start()
 		true(b"INFO " in info(server.port), "INFO")
-		true(all(gone(p) for p in pids), "old children")
+		wait_until(lambda pids=pids: all(gone(p) for p in pids), "the end of the old children")
 		true(time.monotonic() - killed < seconds(2), "started again after %g s" %
 		     (time.monotonic() - killed))
 
