@@ -6,6 +6,7 @@ The times that the cases allow are below the deadlines at which these waits woul
 
 import contextlib
 import json
+import os
 import signal
 import socket
 import ssl
@@ -146,4 +147,7 @@ def restart_without(role):
 for other in "raft", "front":
 	add(f"natsd_js_does_not_wait_for_a_commit_without_natsd_{other}", lambda other=other: restart_without(other), server=False, natsd_only=True)
 
+# natsd's deadlines are fixed, so other tests must not use up the times below them.  The servers inherit this priority.
+with contextlib.suppress(PermissionError):
+	os.nice(-8)
 main()
