@@ -83,7 +83,7 @@ def a_rolling_restart_to_a_lower_default_keeps_the_capacity_of_streams():
 				node.configure(node.text.replace(", max_memory_store: 256MB", ""))
 				with_mounts(node, memory_limit(64 * MIB))
 				c.start(node)
-				becomes(lambda node=node: (node.health(), node.copy_of()["last_seq"]), ("ok", 210), 60)
+				becomes(lambda node=node: (node.health(), (node.copy_of() or {}).get("last_seq")), ("ok", 210), 60)
 				node.wait_log("now get up to 48 MB")
 			c.connect(c.servers[0]).store(*["s.a"] * 50, body="x" * 100000)
 
@@ -156,7 +156,9 @@ def an_expiry_that_fills_the_log_is_complete_on_the_leader():
 		js.fill(12000)
 		time.sleep(0.2)  # all messages must be older than the new max_age
 		js.stream(name, "UPDATE", max_age=SECOND // 10, **config)
-		equal(js.state(name)["messages"], 1, "the last message, or its marker")
+		state = js.state(name)
+		# The last message, its marker, or nothing once the marker has also expired, 250 ms later.
+		true((state["messages"], state["last_seq"]) in ((1, 12000), (1, 12001), (0, 12001)), f"an incomplete expiry: {state}")
 
 
 @test(server=False, natsd_only=True)
