@@ -308,7 +308,9 @@ def a_pull_without_waiting_takes_what_a_follower_has_just_been_told(c):
 	c.elect(c.servers[1], "S.C")
 	js, short = c.connect(c.servers[0]), 0
 	for _ in range(60):
-		for _ in range(3):
+		js.request("s.a", "x")
+		js.settles(num_pending=1)  # a pull that finds no message ends at once
+		for _ in range(2):
 			js.request("s.a", "x")
 		answers = js.pull(10, no_wait=True)
 		taken = next(n for n in range(4) if answers.next().status)
