@@ -171,10 +171,10 @@ def a_member_frees_more_streams_than_the_others_remember():
 
 	with Cluster(jetstream="meta_compact: 1") as c:
 		*others, away = c.servers
+		c.elect(others[0], META)  # the requests are sent once, and a change of leader may lose some
 		ask_for_all("CREATE", lambda name: {"name": name, "placement": {"tags": [away.name]}})
 		becomes(lambda: page(away, "jsz")["streams"], len(names), PATIENCE)
 		away.finish()
-		c.leader(META)
 		ask_for_all("DELETE", lambda name: "")
 		compact_meta_log(c)
 		stop_all(c)

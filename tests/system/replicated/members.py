@@ -292,6 +292,7 @@ def a_consumer_that_is_deleted_while_a_server_lacks_its_account_goes_from_that_s
 	c.js.consumer("D")
 	c.elect(c.js.server, META)  # a meta leader without the account refuses the deletion
 	node = next(n for n in c.hosts() if n is not c.js.server)
+	c.elect(next(n for n in c.hosts("S.C") if n is not node), "S.C")  # a leader without the account would not reply
 	becomes(lambda: node.copy_of("S.C") is not None, True, PATIENCE)
 	reload(node, node.text.replace("pass: A}], jetstream: on", "pass: A}]"))
 	becomes(node.copy_of, None, PATIENCE)
