@@ -90,7 +90,7 @@ def a_returning_server_catches_up_from_snapshots(c):
 	equal(list(c.agreed_messages()), [3, 4, 6, 7, 8, 9, 10, 11, 14, 15])
 	equal(c.agreed_messages("AGAIN"), {1: "new"})
 	equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 1})
-	equal(absent.copy_of("GONE"), None)
+	becomes(lambda: absent.copy_of("GONE"), None)
 
 
 @case()

@@ -86,6 +86,7 @@ def the_source_goes_only_when_the_member_has_its_streams():
 	with Cluster() as c:
 		c.js.stream()
 		c.js.fill(5)
+		c.agreed_state()
 		member = c.servers[2]
 		put_old_volume(member, without="ONE")
 		(member.data / "jetstream").rename(volume := Path(member.dir, "volume"))
