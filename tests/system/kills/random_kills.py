@@ -5,14 +5,16 @@ import asyncio
 import os
 import random
 import signal
+import statistics
 import time
 
 from harness.load import ECHO, Load, report_times
 
-from harness import LONG, add, gone, main, wait_until
+from harness import LONG, add, gone, main, seconds, wait_until
 from harness.wire import HEADERS, Client
 
 KILLS = 50 if LONG else 6
+MOST_KILLS = max(KILLS, 21)  # on a slow machine, so that no short burst of other work decides the median
 BACK_S = 0.1
 HELD_BACK_S = 0.25  # a tenth useless life in a row would wait for 0.9 s, the median for more than 0.4 s
 
@@ -23,7 +25,8 @@ def run_kills(role):
 		back = []
 
 		async def trouble(load):
-			for _ in range(KILLS):
+			await load.until(load.newest_life, "the first answer")  # or it would pass for that of a new life
+			for _ in range(MOST_KILLS):
 				await asyncio.sleep(rng.uniform(0.02, 0.12))
 				pid = server.role(role)
 				life = load.newest_life()
@@ -31,6 +34,8 @@ def run_kills(role):
 				killed = time.monotonic()
 				await load.until(lambda: load.newest_life() > life, "an answer of a new life", 10)
 				back.append(load.lives[load.newest_life()] - killed)
+				if len(back) >= KILLS and statistics.median_high(back) <= seconds(BACK_S):
+					break
 			for a in load.askers:
 				a.total = a.asked
 		load = Load(server, role, total=1 << 30)
