@@ -341,7 +341,7 @@ def healthz(server):
 	      '"stream" must not be empty when checking consumer health'}])
 
 
-@test(http=True, config='lame_duck_grace_period: "2s"\nlame_duck_duration: "30s"\n')
+@test(http=True, config='lame_duck_grace_period: "100s"\n')
 def healthz_while_leaving(server):
 	with used(server):
 		server.signal(signal.SIGUSR2)
@@ -349,6 +349,7 @@ def healthz_while_leaving(server):
 		answer = get(server, "/healthz")
 		equal(answer.json(), {"status": "error",
 		      "error": "failed to be ready for connections after 1ms: server"})
+		server.signal(signal.SIGINT)  # SIGTERM would wait for the grace period
 
 
 @test(http=True, workers=(2,), natsd_only=True, dev_roles=True)

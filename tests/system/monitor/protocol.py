@@ -145,8 +145,8 @@ def head_too_large(server):
 @test(http=True)
 def head_deadline(server):
 	"""5 s for a head; one that never begins ends in silence."""
+	begin = time.monotonic()
 	with Web(server) as slow, Web(server) as never, Web(server) as half:
-		begin = time.monotonic()
 		half.send("GET /healthz HT")
 		slow.send("GET /healthz HTTP/1.1\r\n")
 		slow.send("Host: h\r\n\r\n")
