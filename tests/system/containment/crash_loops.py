@@ -31,7 +31,7 @@ def on_one_server(function):
 
 
 def deaths(server):
-	return server.log().count("natsd-js, life ")
+	return server.settled_log().count("natsd-js, life ")
 
 
 def health(server):
