@@ -192,10 +192,11 @@ def replicas_agree_after_each_has_found_damage():
 		for name in names:
 			c.agreed_state(name)
 		restart_cluster(c)
-		for name in names:
+		for name in names:  # all before the first recount, as on a single server
 			c.hosts(name)
 			for node in c.servers:
 				damage(node, name + ".key")
+		for name in names:
 			USES[name][0](c.js, name, name + ".key")
 			c.agreed_state(name)
 		becomes(lambda: [recounts(node) for node in c.servers], [len(names)] * 3)
