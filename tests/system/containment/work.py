@@ -12,10 +12,16 @@ import signal
 from harness import becomes, equal, main, true, wait_until
 from harness.jetstream import code, has, in_batch, seqs, settings
 from harness.operate import reload
-from harness.scenario import scenario
+from harness.scenario import Scenario, Troupe, single_servers
 from harness.web import health, metric, metrics, page
 
 COUNT, TENANTS = 24000, 40
+# These cases keep the processors busy, and a page waits only 4 s for exact counts.
+troupe = Troupe(single_servers, at_once=4)
+
+
+def scenario(config):
+	return lambda function: troupe.add(Scenario(function.__name__, function, config, limits=None, natsd_only=True))
 
 
 def subject_of(seq):
@@ -47,7 +53,7 @@ def reading_consumers(js):
 	return {f"C{n}": COUNT // TENANTS - 2 for n in range(TENANTS)}
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def backlogs_are_counted_exactly_after_every_kind_of_restart(js):
 	fill(js)
 	want = reading_consumers(js)
@@ -62,7 +68,7 @@ def backlogs_are_counted_exactly_after_every_kind_of_restart(js):
 		equal(pending_in_list(js), want)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_stored_count_is_not_used_after_a_removal_or_for_other_filters(js):
 	fill(js, 4000)
 	js.consumer(filter_subject="s.1.*")
@@ -79,7 +85,7 @@ def a_stored_count_is_not_used_after_a_removal_or_for_other_filters(js):
 	has(js.progress(), num_pending=20)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def consumers_find_their_start(js):
 	fill(js)
 	stored_at = js.api("STREAM.MSG.GET.S", {"seq": 12000})["message"]["time"]
@@ -98,7 +104,7 @@ def consumers_find_their_start(js):
 	has(js.api("CONSUMER.CREATE.S", {"stream_name": "S", "config": {"filter_subject": "s.*.*"}}), num_pending=COUNT)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_consumer_that_is_created_across_a_crash_is_created_once(js):
 	fill(js)
 	for n in range(4):
@@ -120,7 +126,7 @@ def sequences(messages):
 	return [int(m.headers["Nats-Sequence"]) for m in messages]
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def long_reads(js):
 	fill(js)
 	*found, end = direct(js, seq=5, next_by_subj="s.1.*", batch=500).take(501)
@@ -136,7 +142,7 @@ def long_reads(js):
 	has(js.api("STREAM.PURGE.S", {"filter": "s.*.*", "seq": COUNT, "keep": 0}), purged=COUNT - 1)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def deleted_sequences_are_listed(js):
 	js.stream(max_msgs_per_subject=1)
 	js.store("s.first")
@@ -144,7 +150,7 @@ def deleted_sequences_are_listed(js):
 	equal(js.api("STREAM.INFO.S", {"deleted_details": True})["state"]["deleted"], list(range(2, 20001)))
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_page_of_subjects_has_each_once_while_others_come_and_go(js):
 	fill(js, max_msgs=COUNT + 500)
 	js.store(*(f"s.-.{n}" for n in range(500)))
@@ -159,7 +165,7 @@ def a_page_of_subjects_has_each_once_while_others_come_and_go(js):
 
 
 # The reply exceeds the socket's buffers, and the client does not read while it waits for the restart.
-@scenario(settings(other='write_deadline: "5m"'), natsd_only=True)
+@scenario(settings(other='write_deadline: "5m"'))
 def a_batch_that_a_crash_interrupts_repeats_no_message(js):
 	fill(js)
 	inbox = direct(js, seq=1, batch=COUNT)
@@ -170,7 +176,7 @@ def a_batch_that_a_crash_interrupts_repeats_no_message(js):
 	true(sequences(found) == list(range(1, COUNT + 1)), "each message once")
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def many_open_deliveries(js):
 	fill(js, retention="interest", count=1)
 	for name, policy in ("C", "all"), ("D", "all"):
@@ -185,7 +191,7 @@ def many_open_deliveries(js):
 	js.reaches("S", 1)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def many_consumers_of_one_stream(js):
 	names = sorted(f"C{n}" for n in range(1100))
 	js.stream(max_consumers=len(names))
@@ -214,7 +220,7 @@ def many_consumers_of_one_stream(js):
 	equal(sorted(m.json["consumer"] for m in deleted.rest()), names)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def many_open_deliveries_lose_their_messages(js):
 	fill(js, 20000)
 	js.consumer(max_ack_pending=-1, ack_wait=3600 * 10**9)
@@ -227,7 +233,7 @@ def many_open_deliveries_lose_their_messages(js):
 	js.settles(num_ack_pending=0, ack_floor=(40000, 40000))
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def long_configurations(js):
 	many = [f"s.{n}.>" for n in range(20000)]
 	js.stream(subjects=many)
@@ -245,7 +251,7 @@ def long_configurations(js):
 
 
 @scenario(settings(other="accounts { A { jetstream: on, users: [{user: a, pass: a}] }, SYS { users: [{user: sys, pass: sys}] } }\n"
-                         "system_account: SYS, no_auth_user: a"), natsd_only=True)
+                         "system_account: SYS, no_auth_user: a"))
 def many_streams(js):
 	count = 1200
 	for n in range(count):
@@ -269,7 +275,7 @@ def two_accounts(a):
 	                      "B { jetstream: on, users: [{user: b, pass: b}] } }\nno_auth_user: a")
 
 
-@scenario(two_accounts("on"), natsd_only=True)
+@scenario(two_accounts("on"))
 def a_reload_takes_many_streams_out_of_service_and_back(js):
 	def switch(*values):
 		for value in values:
@@ -320,7 +326,7 @@ def restore_in_place(js, request, chunks):
 	return js.checked(js.request(subject).json)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_backup_shows_many_consumers_and_deliveries_at_one_moment(js):
 	js.stream(retention="interest")
 	names = make_consumers(js, 400, ack_policy="explicit", filter_subject="s.rare")
@@ -339,7 +345,7 @@ def a_backup_shows_many_consumers_and_deliveries_at_one_moment(js):
 	equal(positions(js, 400), want)
 
 
-@scenario(two_accounts("on"), natsd_only=True)
+@scenario(two_accounts("on"))
 def a_reload_brings_back_a_stream_with_many_consumers(js):
 	js.stream(retention="interest")
 	names = make_consumers(js, 400, ack_policy="explicit", ack_wait=3600 * 10**9)
@@ -356,7 +362,7 @@ def a_reload_brings_back_a_stream_with_many_consumers(js):
 	has(js.progress(names[-1]), num_ack_pending=0)
 
 
-@scenario(two_accounts("on"), natsd_only=True)
+@scenario(two_accounts("on"))
 def a_memory_stream_with_many_consumers_ends_with_its_account(js):
 	js.stream(storage="memory")
 	make_consumers(js, 400)
@@ -367,7 +373,7 @@ def a_memory_stream_with_many_consumers_ends_with_its_account(js):
 	becomes(lambda: [js.ask("INFO").get(key) for key in ("streams", "consumers")], [0, 0], 10, what="an empty account")
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_consumer_with_many_open_deliveries_is_restored_and_deleted(js):
 	count, config = 20000, {"ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": 3600 * 10**9}
 	js.stream()
@@ -406,7 +412,7 @@ def ask_across_a_crash(js, verb, body):
 	return js.replies.next().json
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def messages_that_concern_many_consumers_are_counted_exactly(js):
 	js.stream(max_msgs=700)
 	names = make_consumers(js, 600, ack_policy="none", filter_subjects=["s.a", "s.b.*"])
@@ -427,7 +433,7 @@ def messages_that_concern_many_consumers_are_counted_exactly(js):
 	equal(distinct(js, 600), {(1504, 0, 0, 0)})
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def many_consumers_lose_a_delivery_once_across_a_crash(js):
 	js.stream()
 	names = make_consumers(js, 1000, ack_policy="explicit", ack_wait=3600 * 10**9)
@@ -440,7 +446,7 @@ def many_consumers_lose_a_delivery_once_across_a_crash(js):
 	equal(sorted(m.json["consumer"] for m in terminated.take(1000) + terminated.rest()), names)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_message_goes_with_the_last_of_many_acknowledgements(js):
 	js.stream(retention="interest")
 	names = make_consumers(js, 700, ack_policy="explicit", ack_wait=3600 * 10**9)
@@ -455,7 +461,7 @@ def a_message_goes_with_the_last_of_many_acknowledgements(js):
 	has(js.state(), messages=0)
 
 
-@scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
+@scenario(settings(other="natsd { js_slice_steps: 500 }"))
 def one_acknowledgement_of_many_messages_asks_many_consumers_in_slices(js):
 	js.stream(retention="interest")
 	js.consumer(ack_policy="all", ack_wait=3600 * 10**9)
@@ -472,7 +478,7 @@ def one_acknowledgement_of_many_messages_asks_many_consumers_in_slices(js):
 	has(js.state(), first_seq=121, messages=1)
 
 
-@scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
+@scenario(settings(other="natsd { js_slice_steps: 100 }"))
 def many_consumers_with_one_wildcard_filter_follow_removals_and_new_subjects(js):
 	js.stream(max_consumers=2000)
 	js.store("s.other", *(f"s.a.{n % 3}" for n in range(30)))
@@ -484,7 +490,7 @@ def many_consumers_with_one_wildcard_filter_follow_removals_and_new_subjects(js)
 		equal(seqs(js.fetch(30, name)), [2, *range(4, 33)])
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def many_consumers_of_a_memory_stream_outlive_crashes_around_a_checkpoint(js):
 	js.stream(storage="memory", max_consumers=2500)
 	names = make_consumers(js, 2500, ack_policy="none")
@@ -495,7 +501,7 @@ def many_consumers_of_a_memory_stream_outlive_crashes_around_a_checkpoint(js):
 		equal(distinct(js, 2500), {(seq, 0, 0, 0)})
 
 
-@scenario(settings("limits { batch { timeout: 1h } }", "natsd { js_slice_steps: 500 }"), natsd_only=True)
+@scenario(settings("limits { batch { timeout: 1h } }", "natsd { js_slice_steps: 500 }"))
 def a_large_atomic_batch_reaches_its_consumers_in_slices(js):
 	js.stream(allow_atomic=True, max_msgs=900)
 	names = make_consumers(js, 120, ack_policy="none")
@@ -509,7 +515,7 @@ def a_large_atomic_batch_reaches_its_consumers_in_slices(js):
 	equal(seqs(js.fetch(1, names[0])), [101])
 
 
-@scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
+@scenario(settings(other="natsd { js_slice_steps: 100 }"))
 def one_acknowledgement_of_many_exhausted_deliveries_takes_slices(js):
 	count, config = 3000, {"ack_policy": "all", "max_deliver": 1, "max_ack_pending": -1}
 	js.stream()
@@ -525,7 +531,7 @@ def one_acknowledgement_of_many_exhausted_deliveries_takes_slices(js):
 	has(js.progress(), num_ack_pending=1, ack_floor=(count + 1, count + 1))
 
 
-@scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
+@scenario(settings(other="natsd { js_slice_steps: 500 }"))
 def a_purge_overtakes_a_message_that_many_consumers_have_yet_to_count(js):
 	js.stream()
 	js.fill(1000, "s.b")
@@ -536,7 +542,7 @@ def a_purge_overtakes_a_message_that_many_consumers_have_yet_to_count(js):
 	equal(distinct(js, 125), {(1001, 0, 0, 0)})
 
 
-@scenario(settings(other="natsd { js_slice_steps: 1 }"), natsd_only=True)
+@scenario(settings(other="natsd { js_slice_steps: 1 }"))
 def the_smallest_slice_serves_an_interest_stream(js):
 	js.stream(retention="interest")
 	js.consumer()
@@ -545,7 +551,7 @@ def the_smallest_slice_serves_an_interest_stream(js):
 	has(js.state(), messages=0)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def a_consumer_with_many_open_deliveries_is_reset(js):
 	count = 4000
 	js.stream()
@@ -560,7 +566,7 @@ def a_consumer_with_many_open_deliveries_is_reset(js):
 	has(js.progress(), num_ack_pending=1, ack_floor=(0, count - 1))
 
 
-@scenario(two_accounts("on"), natsd_only=True)
+@scenario(two_accounts("on"))
 def a_reload_keeps_an_unfinished_purge_and_the_order_of_redeliveries(js):
 	js.stream()
 	make_consumers(js, 400, ack_policy="explicit", filter_subject="s.gone")
@@ -588,7 +594,7 @@ SMALLEST_SLICE = settings(other="natsd { js_slice_steps: 100 }")
 PATIENT = {"ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": 3600 * 10**9}
 
 
-@scenario(SMALLEST_SLICE, natsd_only=True)
+@scenario(SMALLEST_SLICE)
 def many_open_deliveries_follow_a_new_deliver_subject_across_a_crash(js):
 	count = 4000
 	js.stream()
@@ -604,7 +610,7 @@ def many_open_deliveries_follow_a_new_deliver_subject_across_a_crash(js):
 	true(seqs(second.take(count)) == [seq for seq in range(1, count + 2) if seq != 7], f"each once, in order, after {updated}")
 
 
-@scenario(SMALLEST_SLICE, natsd_only=True)
+@scenario(SMALLEST_SLICE)
 def the_last_of_many_deadlines_keeps_a_pull_consumer(js):
 	count, config = 4000, PATIENT | {"ack_wait": 1, "backoff": [1, 3600 * 10**9]}
 	js.stream()
@@ -620,7 +626,7 @@ def the_last_of_many_deadlines_keeps_a_pull_consumer(js):
 	has(js.progress("D"), num_ack_pending=count)
 
 
-@scenario(SMALLEST_SLICE, natsd_only=True)
+@scenario(SMALLEST_SLICE)
 def a_new_front_gets_the_subscriptions_of_many_consumers(js):
 	js.stream()
 	names = make_consumers(js, 900, **PATIENT)
@@ -636,7 +642,7 @@ def a_new_front_gets_the_subscriptions_of_many_consumers(js):
 	equal(js.listen("pushed").next().seq, 1)
 
 
-@scenario(settings(), natsd_only=True)
+@scenario(settings())
 def turns_are_measured(js):
 	js.stream()
 	js.fill(100)
