@@ -280,9 +280,8 @@ def no_backup_is_ended_for_another_program():
 		js.restart()
 		inbox, _ = js.begin_backup(chunk_size=65536, window_size=65536)
 		js.pipeline([("s.a", os.urandom(20000)) for _ in range(200)])
-		filler = fill_folder(folder)
-		becomes(lambda: code(js.publish("s.a")), 10023)
-		filler.unlink()
+		becomes(lambda: fill_folder(folder) and code(js.publish("s.a")), 10023)  # the journal and the reserve may give space back
+		(folder / "filler").unlink()
 		equal(js.chunks(inbox)[-1].status, "204")
 
 
@@ -474,7 +473,13 @@ def nothing_is_evicted_by_an_old_measure_of_compressed_blocks():
 	"""The disk is nearly full while the stream has only random bytes, and again when it has grown by zeros."""
 
 	def leave_free(size):
-		(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - size))
+		with open(folder / "filler", "ab", buffering=0) as filler, contextlib.suppress(OSError):
+			filler.write(bytes(max(0, shutil.disk_usage(folder).free - size)))
+
+	def publish_while_nearly_full():
+		"""A checkpoint, the journal and the reserve may give space back."""
+		leave_free(MIB)
+		return code(js.publish("s.a"))
 
 	with server_on(32) as (js, folder):
 		largest_limit(js, compression="s2")
@@ -484,8 +489,7 @@ def nothing_is_evicted_by_an_old_measure_of_compressed_blocks():
 		(folder / "filler").unlink()
 		send_small(js, 0, 480000, "plain")
 		count = js.state()["messages"]
-		leave_free(MIB)
-		becomes(lambda: code(js.publish("s.a")) or js.state()["messages"] < count - 100, 10023)
+		becomes(lambda: publish_while_nearly_full() or js.state()["messages"] < count - 100, 10023)
 		true(js.state()["messages"] > count - 100, "messages were evicted")
 
 
