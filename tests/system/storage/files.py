@@ -10,7 +10,7 @@ import shutil
 import signal
 import subprocess
 
-from harness import add, becomes, build_dir, equal, main, read_text, test, true, wait_until
+from harness import add, becomes, build_dir, contention, equal, main, read_text, test, true, wait_until
 from harness.build import SANITIZED
 from harness.files import matching
 from harness.jetstream import JetStream
@@ -539,7 +539,7 @@ def the_write_cache_is_bounded_and_empties(server):
 			js.pipeline((f"S{i}.x", bytes(50000)) for i in range(20))
 			seen.append(cached_bytes(server))
 		true(0 < max(seen) <= (2 << 20) + 100000, seen)
-		becomes(lambda: cached_bytes(server), 0, 3, what="the cache to empty")
+		becomes(lambda: cached_bytes(server), 0, 3 * contention(), what="the cache to empty")
 
 
 @on_files

@@ -8,7 +8,7 @@ import shutil
 import time
 from pathlib import Path
 
-from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import add, becomes, contention, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen, is_unserved
 from harness.deaths import ANY_NUMBER, DISK_FAULT
 from harness.files import matching
@@ -43,6 +43,11 @@ def within(limit, action, what):
 	took = time.monotonic() - begin
 	print(f"# {what}: {took * 1e3:.0f} ms")
 	true(took < seconds(limit), f"{what} took {took:.3f} s")
+
+
+def busy_second():
+	"""One second of an idle machine, stretched by the waits for a processor."""
+	return contention()
 
 
 def fill(server):
@@ -81,7 +86,7 @@ def filled_by_another_program():
 		wait_until((store_of(server) / "reserve").exists, "the reserve")
 		filler = fill(server)
 		last = publish_until_refused(js, "S.x", b"during") or 10
-		within(10 * 0.1, lambda: all("error" in js.publish("S.x") for _ in range(10)), "ten refusals")
+		within(busy_second(), lambda: all("error" in js.publish("S.x") for _ in range(10)), "ten refusals")
 		true("write error" in health(server).get("error", ""), "/healthz is silent")
 		equal(js.get("S", 1), b"before")
 		equal(js.request(js.fetch()[0].reply, b"+ACK").header, b"")
@@ -90,7 +95,7 @@ def filled_by_another_program():
 		js.api("STREAM.DELETE.U")
 		equal(js.publish("M.x")["seq"], 1)
 		filler.unlink()
-		within(1, lambda: "error" not in js.publish("S.x", b"after"), "publishing again")
+		within(busy_second(), lambda: "error" not in js.publish("S.x", b"after"), "publishing again")
 		equal(server.complaints(), [])
 		fill(server)
 		crash(server)
@@ -110,7 +115,7 @@ def filled_by_a_stream():
 			print(f"# {last * size >> 20} MiB stored in messages of {size} bytes")
 			equal(js.get("S", last), b"x" * size)
 			equal(js.api("STREAM.PURGE.S")["purged"], last)
-			within(1, lambda: "error" not in js.publish("S.x"), "publishing after a purge")
+			within(busy_second(), lambda: "error" not in js.publish("S.x"), "publishing after a purge")
 
 
 @test(server=False, natsd_only=True)

@@ -64,7 +64,7 @@ def a_pause_outlasts_natsd_js(server):
 		js.consumer()
 		events.sub("$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
 		events.flush()
-		until = time.time() + seconds(1.5)
+		until = time.time() + seconds(4)  # for a sync and a restart on a busy machine
 		text = datetime.datetime.fromtimestamp(until, datetime.UTC).isoformat()
 		true(js.api("CONSUMER.PAUSE.S.C", {"pause_until": text})["paused"], "not paused")
 		os.kill(server.role("js"), signal.SIGKILL)
