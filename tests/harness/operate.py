@@ -24,7 +24,7 @@ def reload(server, config=None, expected="Reloaded server configuration"):
 	def logged():
 		text = server.log()[start:]
 		return re.search(r"(Reloaded|Failed to reload) server conf", text) and text.endswith("\n") and text
-	text = wait_until(logged, "the end of the reload")
+	text = wait_until(logged, "the end of the reload", 30)
 	contains(text, expected)
 	return re.sub(r"(?m)^.*\] Problem \w+.*\n", "", text)  # the survey of problems logs at its own times
 

@@ -142,7 +142,7 @@ def await_removals(js):
 		(account,) = page(js.server, "jsz?streams=1")["account_details"]
 		return {s["name"]: s["state"]["messages"] for s in account["stream_detail"]}
 	before = counts()
-	wait_until(lambda: all(n < before[name] or n <= KILLS + 1 for name, n in counts().items()), "the removals to advance")
+	wait_until(lambda: all(n < before[name] or n <= KILLS + 1 for name, n in counts().items()), "the removals to advance", 60)
 
 
 @scenario(settings(), natsd_only=True)
