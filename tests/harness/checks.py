@@ -20,6 +20,10 @@ class Timeout(Failure):
 	"""Nothing arrived before a deadline.  The runner may repeat the case if the machine stood still meanwhile."""
 
 
+class NotReady(Timeout):
+	"""A page has given up waiting for a busy natsd-js.  A wait for a condition goes on until its own deadline."""
+
+
 class Unmet(Failure):
 	"""A condition was still false when it was read after its deadline.  That is a wrong result."""
 

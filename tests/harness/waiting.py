@@ -7,7 +7,7 @@ machine extends the deadline.
 import contextlib
 import time
 
-from harness.checks import Unmet, seconds
+from harness.checks import NotReady, Unmet, seconds
 from harness.machine import Bystander
 
 
@@ -32,8 +32,9 @@ def wait_until(predicate, what, timeout=10, every=0.002, slowing_to=0):
 	"""
 	with contextlib.closing(_attempts(timeout, every, slowing_to)) as attempts:
 		for _ in attempts:
-			if value := predicate():
-				return value
+			with contextlib.suppress(NotReady):
+				if value := predicate():
+					return value
 	raise Unmet(f"waited {seconds(timeout):g} s in vain: {what}")
 
 
@@ -41,6 +42,9 @@ def becomes(read, want, timeout=30, every=0.03, what="a value"):
 	"""Waits until read() gives that value.  The failure shows the last one."""
 	with contextlib.closing(_attempts(timeout, every / 10, every)) as attempts:
 		for _ in attempts:
-			if (got := read()) == want:
-				return
+			try:
+				if (got := read()) == want:
+					return
+			except NotReady as late:
+				got = late
 	raise Unmet(f"waited {seconds(timeout):g} s in vain: {what}:\ngot  {got!r}\nwant {want!r}")

@@ -3,7 +3,8 @@
 import json
 import socket
 
-from harness import Failure, Timeout, equal, seconds, wait_until
+from harness import Failure, equal, seconds, wait_until
+from harness.checks import NotReady
 
 
 class Answer:
@@ -108,7 +109,7 @@ def page(server, target):
 	"""A page that must be there, as JSON."""
 	answer = get(server, target)
 	if answer.status == 503 and "temporarily unavailable" in answer.body and "healthz" not in target:
-		raise Timeout("%s: natsd-js has not reported in time" % target)
+		raise NotReady("%s: natsd-js has not reported in time" % target)
 	equal(answer.status, 200, "%s: %s" % (target, answer.body))
 	equal(answer.headers["content-type"], "application/json")
 	equal(answer.headers["access-control-allow-origin"], "*")
