@@ -90,6 +90,7 @@ cut_begin(struct store *store, struct mono now)
 	journal_barrier(store->writer);
 	store_cut_begin(store, cut_one);
 	commit_cut(store);
+	space_cut_begins(store);
 	block_cache_cut(store);
 	store->checkpoint->created = 0;
 	store->checkpoint->begun_at = now;

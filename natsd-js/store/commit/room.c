@@ -29,7 +29,8 @@ commit_waiting_bytes(const struct store *store)
 bool
 commit_exceeds_reserved_space(const struct store *store, unsigned part)
 {
-	return (keep_waits(store) + STATE_COPIES * store->commit->loose_bytes > space_cache_bytes(store) / part);
+	return (keep_waits(store) + STATE_COPIES * store->commit->loose_bytes + space_replay_bytes(store) >
+	    space_cache_bytes(store) / part);
 }
 
 /* Whether writers must wait for a checkpoint: the unwritten bytes exceed twice the write cache, or

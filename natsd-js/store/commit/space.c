@@ -17,8 +17,8 @@
 #define RETRY_MS 100 /* after the reserve could not be drained or enlarged */
 
 struct totals { /* of all owners */
-	uint64_t intake, waits, most_waits, heap, block, state, streams, index_merge, index_copy;
-	bool awaits_cut;
+	uint64_t intake, waits, most_pending, heap, block, state, streams, index_merge, index_copy;
+	bool awaits_cut, is_unsettled;
 };
 
 static struct space *
@@ -75,11 +75,12 @@ add_up(const struct store *store)
 
 	for (unsigned i = 0; i < store->shared->count; i++) {
 		const struct space *x = &store->shared->owners[i]->commit->space;
-		uint64_t waits = x->waits, block = x->block, state = x->state;
+		uint64_t pending = x->pending, block = x->block, state = x->state;
 
 		t.intake += x->intake;
-		t.waits += waits;
-		t.most_waits = MAX(t.most_waits, waits);
+		t.waits += x->waits;
+		t.most_pending = MAX(t.most_pending, pending);
+		t.is_unsettled |= !x->is_settled;
 		t.heap += x->heap;
 		t.block = MAX(t.block, block);
 		t.state = MAX(t.state, state);
@@ -209,8 +210,8 @@ follow_traffic(struct store *store, const struct totals *t)
 	struct space *x = &store->commit->space;
 	uint64_t covered = space_cache_bytes(store);
 
-	x->peak = MAX(x->peak, t->most_waits);
-	if (t->most_waits <= covered / 2 || x->level >= LEVEL_CLEARING || x->cover >= sizes_cover_most(store) ||
+	x->peak = MAX(x->peak, t->most_pending);
+	if (t->most_pending <= covered / 2 || x->level >= LEVEL_CLEARING || x->cover >= sizes_cover_most(store) ||
 	    sizes_covered(store, x->cover) / store->shared->count > covered)
 		return (false);
 	x->cover = MIN(COVER_GROWTH * MAX(MAX(x->cover, COVER_LEAST), covered * store->shared->count), sizes_cover_most(store));
@@ -282,7 +283,7 @@ has_idle_space(const struct store *store, const struct totals *t)
 {
 	const struct space *x = &store->commit->space;
 
-	return (x->level >= LEVEL_CLEARING && t->waits <= COVER_LEAST / 2 &&
+	return (x->level >= LEVEL_CLEARING && !t->is_unsettled &&
 	    x->reserve_seen >= reserve_bytes_for(store, t, COVER_LEAST) + sizes_margin(store));
 }
 
@@ -316,6 +317,20 @@ is_look_due(struct store *store, const struct totals *t, struct mono now)
 	    (x->level < LEVEL_CLEARING && reserve.used > 0));
 }
 
+static void
+publish_own(struct store *store)
+{
+	struct space *x = &store->commit->space;
+	uint64_t cached = store->blocks->tail_bytes + STATE_COPIES * store->commit->loose_bytes;
+	uint64_t pending = cached + space_replay_bytes(store);
+
+	x->waits = cached + store->blocks->large_bytes;
+	atomic_store_explicit(&x->pending, pending, memory_order_relaxed);
+	atomic_store_explicit(&x->is_settled, pending * store->shared->count <= COVER_LEAST / 2, memory_order_relaxed);
+	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
+	atomic_store_explicit(&x->streams, store->stream_count, memory_order_relaxed);
+}
+
 bool
 space_turn(struct store *store, struct mono now)
 {
@@ -324,9 +339,7 @@ space_turn(struct store *store, struct mono now)
 	struct space_gauge g;
 	struct totals t;
 
-	x->waits = store->blocks->tail_bytes + STATE_COPIES * store->commit->loose_bytes + store->blocks->large_bytes;
-	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
-	atomic_store_explicit(&x->streams, store->stream_count, memory_order_relaxed);
+	publish_own(store);
 	if (store->number != 0)
 		return (false);
 	if (!mono_before(now, x->review_at)) {
@@ -351,9 +364,22 @@ space_awaits_cut(const struct store *store)
 	return (store_level(store) == LEVEL_CLEARING && store->commit->space.freeing_cut != 0);
 }
 
+uint64_t
+space_replay_bytes(const struct store *store)
+{
+	return (store->commit->space.large_in_cut + store->blocks->large_bytes_since_cut);
+}
+
+void
+space_cut_begins(struct store *store)
+{
+	store->commit->space.large_in_cut = space_replay_bytes(store);
+}
+
 void
 space_cut_ended(struct store *store)
 {
+	store->commit->space.large_in_cut = 0;
 	if (store->commit->space.freeing_cut <= store->cuts_begun)
 		store->commit->space.freeing_cut = 0;
 }

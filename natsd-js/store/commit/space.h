@@ -1,8 +1,8 @@
 /*
  * space - measures the disk for the rule in common/disk/space_level.h, and keeps the reserve at its size.
  *
- * The first owner looks every SPACE_MS, and sooner when new messages may have used up the free space.  The others say what waits
- * for their files.
+ * The store's first owner (thread) measures the free space every SPACE_MS, and sooner when new messages may have used it up.
+ * The other owners only publish how much they have yet to write.
  *
  * The reserve (common/reserve/reserve.h) lets checkpoints go on after another program has taken all free space.  It has two parts.
  * One is for removals: a few journal segments, and a copy of the largest block and state file.  The other *covers* the write cache:
@@ -27,52 +27,60 @@ struct stream;
 #define SPACE_MS 50
 
 struct space {
-	/* Each owner has these. */
-	uint64_t appended;	 /* bytes of all the messages that it has taken */
-	_Atomic uint64_t intake; /* the same, as of its last turn */
-	_Atomic uint64_t waits;	 /* So many bytes wait for their files. */
-	_Atomic uint64_t heap;	 /* Its subjects and small state hold so much memory. */
-	_Atomic uint64_t block;	 /* bytes of its largest block that compaction may copy */
-	_Atomic uint64_t state;	 /* bytes of its largest state file */
+	/* Each owner of streams keeps these for itself.  Sizes are in bytes. */
+	uint64_t appended;	  /* size of all the messages that this owner has accepted */
+	_Atomic uint64_t intake;  /* `appended` as of the owner's last turn, for other threads */
+	_Atomic uint64_t waits;	  /* accepted changes that are not in the streams' files yet */
+	_Atomic uint64_t pending; /* what a restart would have to write, and so what the reserve must cover */
+	_Atomic bool is_settled;  /* the smallest reserve covers `pending`; false before the first turn */
+	uint64_t large_in_cut;	  /* messages written straight to blocks, whose checkpoint has begun but not succeeded */
+	_Atomic uint64_t heap;	  /* memory of the owner's subject tables and consumer state */
+	_Atomic uint64_t block;	  /* size of the largest block file that compaction may copy */
+	_Atomic uint64_t state;	  /* size of the largest state file */
 	_Atomic uint32_t streams;
-	_Atomic uint64_t freeing_cut; /* the checkpoint that will delete the files of its last removal; 0: it has ended */
+	_Atomic uint64_t freeing_cut; /* the checkpoint that will delete the files of the last removal; 0: it has ended */
 
-	/* Only those of the first owner are used. */
+	/* These describe the whole store, and are used only in its first owner. */
 	_Atomic enum space_level level;
-	_Atomic uint64_t shortfall;   /* that the free space lacked for messages at the last look */
-	_Atomic uint64_t cache_bytes; /* that the reserve covers for each owner */
-	_Atomic uint64_t freed;	      /* bytes that were removed, and whose space is not expected yet */
-	struct mono clearing_until;
-	bool has_cleared; /* the disk has had room since that wait began */
-	struct mono look_at;
-	uint64_t look_beyond; /* the intake of all owners that causes an earlier look */
-	uint64_t cover;	      /* that the reserve should have */
-	uint64_t peak;	      /* of the bytes that waited for the files of one owner, since the last review */
-	struct mono review_at;
-	struct mono drain_at, resize_at; /* not before, after a failure */
-	uint64_t reserve_seen;		 /* its bytes at the last look */
+	_Atomic uint64_t shortfall;   /* how much more free space new messages needed at the last measurement */
+	_Atomic uint64_t cache_bytes; /* the most `pending` that the reserve covers, for each owner */
+	_Atomic uint64_t freed;	      /* size of recent removals that have not yet made publishes wait for their space */
+	struct mono clearing_until;   /* until when publishes on a full disk wait for that space; 0: they do not */
+	bool has_cleared;	      /* the disk has had room since clearing_until was set */
+	struct mono look_at;	      /* when the free space is next measured */
+	uint64_t look_beyond;	      /* it is measured sooner if the sum of all `intake` passes this */
+	uint64_t cover;		      /* the wanted size of the reserve's part for unwritten changes */
+	uint64_t peak;		      /* the largest `pending` of any owner since review_at was set */
+	struct mono review_at;	      /* when the reserve and the journal may next shrink */
+	struct mono drain_at, resize_at; /* when emptying or resizing the reserve is retried after a failure */
+	uint64_t reserve_seen;		 /* the reserve's size in the last turn */
 	_Atomic uint64_t reserve_wanted;
-	_Atomic bool was_refused; /* The last attempt to enlarge it has failed for lack of space. */
+	_Atomic bool was_refused; /* the last attempt to enlarge the reserve failed for lack of space */
 };
 
 /*
- * space_turn - in each turn of each owner.  true: the reserve should be drained; space_drained follows if that is done.
- * space_upkeep - of the journal, with the first owner: resizes the reserve.  On that thread it waits for no checkpoint.
- * space_allows - a copy of so many bytes can be written beside those that wait.  `frees`: it replaces a larger file, and may use the reserve.
- * space_takes_large - a large record fits now.  One that did not would go to the journal, and stop that too.
- * space_cache_bytes - the most bytes that may wait for this owner's files.
- * space_count_files - after a stream's blocks are loaded, and at each of its cuts.
- * space_count_states - the largest state file has so many bytes, which may be fewer than before.
- * space_refuses - true, with the reason: no message is taken.
+ * space_turn - call it in each turn of each owner.  true: the reserve should be emptied, and space_drained called afterwards.
+ * space_upkeep - resizes the reserve.  The journal's thread calls it with the first owner, so that it waits for no checkpoint.
+ * space_allows - whether a copy of so many bytes fits beside the unwritten changes.  `frees`: the copy replaces a larger file,
+ *	and may use the reserve.
+ * space_takes_large - whether a large message fits into its block file.  Otherwise it would go to the journal, and fill that too.
+ * space_cache_bytes - the most bytes of this owner's changes that may await a checkpoint.
+ * space_replay_bytes - the size of the messages that went straight to their blocks, and that no finished checkpoint includes.
+ *	A restart copies them to new files, so they need the reserve like unwritten ones.
+ * space_count_files - notes a stream's largest block and its state file, after loading and at each checkpoint.
+ * space_count_states - sets the size of the largest state file, which may have shrunk.
+ * space_refuses - true, with the reason, if the disk is too full for new messages.
  */
 bool space_turn(struct store *, struct mono now);
 bool space_awaits_cut(const struct store *); /* messages wait for this owner's next checkpoint */
-void space_cut_ended(struct store *); /* a checkpoint has succeeded */
+void space_cut_begins(struct store *); /* a checkpoint begins */
+void space_cut_ended(struct store *);  /* a checkpoint has succeeded */
 void space_drained(struct store *, bool is_empty);
 void space_upkeep(void *first);
 bool space_allows(const struct store *, uint64_t bytes, bool frees);
 bool space_takes_large(const struct store *, uint64_t bytes, bool promised, struct err *);
 uint64_t space_cache_bytes(const struct store *);
+uint64_t space_replay_bytes(const struct store *);
 void space_count_message(struct store *, uint64_t bytes);
 void space_count_files(const struct stream *, uint64_t state_bytes);
 void space_count_states(struct store *, uint64_t largest_bytes);
@@ -81,8 +89,8 @@ bool space_refuses(const struct store *, struct err *);
 
 /* sizes.c: what follows from the options alone. */
 /*
- * sizes_cover_most - of the reserve.
- * sizes_covered - the bytes of the write cache that such a cover takes, beside the commit that has them too.
+ * sizes_cover_most - the largest size of the reserve's part for unwritten changes.
+ * sizes_covered - how many bytes of changes a part of size `cover` can take, since their journal commit needs room too.
  * sizes_removals - the reserve's part for removals, with a copy of that size.
  * sizes_margin - the free space that messages leave for compaction and for the journal's smallest segments.
  * sizes_overhead - all that a store may take beside its streams.

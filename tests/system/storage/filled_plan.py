@@ -79,6 +79,7 @@ class Plan:
 		self.flood = random.Random(f"flood {seed}").choice([0, 3, 8]) * MIB
 		# Bytes that are published just before that, and so are still in the write cache.
 		self.rush = random.Random(f"rush {seed}").choice([0, 40, 60]) * MIB if spacious else 0
+		self.restart_after_rush = self.rush and random.Random(f"restart {seed}").choice([None, "kill", "restart-js"])
 
 	def odds(self, probability):
 		return self.chance.random() < probability

@@ -82,6 +82,8 @@ class History:
 				self.note(f"a rush of publishes: {dict(self.burst(self.probe, self.plan.rush))}")
 			self.note(f"another program fills the volume: {filler}")
 			self.site.start_filler(filler == "continuous")
+			if self.plan.restart_after_rush:
+				self.step(self.plan.restart_after_rush)
 			if self.plan.flood:
 				self.note(f"a flood of publishes: {dict(self.burst(self.probe, self.plan.flood))}")
 		self.take_steps(["publish", "repeat-ids"])

@@ -394,8 +394,18 @@ END_TEST
 static void
 rush(uint64_t bytes)
 {
-	for (uint64_t sent = 0; sent < bytes; sent += sizeof(payload))
+	for (uint64_t sent = 0; sent < bytes; sent += sizeof(payload)) {
 		overwrite(0, sizeof(payload), &(uint64_t){ 0 });
+		(void)store_done(store);
+	}
+}
+
+static void
+restart(void)
+{
+	store_abandon(store);
+	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
+	stream = stream_find(store, STR("A"), STR("S"));
 }
 
 /*
@@ -420,11 +430,8 @@ START_TEST(a_removal_cures_a_disk_that_filled_under_a_large_write_cache)
 		if (_i & 1)
 			fill_disk();
 	}
-	if (_i & 2) {
-		store_abandon(store);
-		ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
-		stream = stream_find(store, STR("A"), STR("S"));
-	}
+	if (_i & 2)
+		restart();
 	first = stream_first_seq(stream);
 	count = stream_messages(stream);
 	ck_assert_uint_ge(count * sizeof(payload), 12 * MIB + cached);
@@ -435,6 +442,55 @@ START_TEST(a_removal_cures_a_disk_that_filled_under_a_large_write_cache)
 	pass_seconds(8);
 	ck_assert_msg(!store_is_full(store), "%" PRIu64 " KiB are lacking", store_shortfall(store) >> 10);
 	ck_assert_uint_eq(stream_messages(stream), count - removed);
+	end();
+}
+END_TEST
+
+/* Large messages go straight to their blocks, but a restart before their checkpoint has to copy them. */
+static void
+fill_disk_after_large_messages(uint64_t reserve, unsigned turns_while_full)
+{
+	configure(1u << 20);
+	options.large_bytes = sizeof(payload) / 2;
+	options.write_cache = 16 * MIB;
+	options.write_age_ns = 3600 * NS_PER_S;
+	options.reserve = UINT64_MAX;
+	begin();
+	rush(1); /* so that the stream gets its folder */
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
+	options.reserve = reserve; /* with 0, its file stays small, as in earlier releases */
+	restart();
+	rush(14 * MIB);
+	fill_disk();
+	for (unsigned i = 0; i < turns_while_full; i++) {
+		turn(100);
+		fill_disk();
+	}
+	options.reserve = UINT64_MAX;
+	store_options_fit(&options, 0);
+	restart();
+	pass_seconds(3);
+}
+
+/* _i: the restart comes at once, or when the store has noticed the full disk. */
+START_TEST(the_reserve_covers_the_replay_of_large_messages)
+{
+	fill_disk_after_large_messages(UINT64_MAX, 10 * (unsigned)_i);
+	ck_assert_pstr_eq(stream_fenced(stream), NULL);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
+	ck_assert_uint_ge(stream_bytes(stream), 14 * MIB);
+	end();
+}
+END_TEST
+
+START_TEST(a_replay_that_does_not_fit_holds_up_no_removal)
+{
+	fill_disk_after_large_messages(0, 0);
+	ck_assert_ptr_nonnull(stream_fenced(stream));
+	ck_assert(store_has_room(store, 0));
+	ck_assert(stream_delete(stream, NULL) == RESULT_OK);
+	pass_seconds(5);
+	ck_assert(!store_is_full(store));
 	end();
 }
 END_TEST
@@ -598,5 +654,7 @@ UNIT_MAIN("store_space",
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
     tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
     tcase_add_loop_test(tc, a_removal_cures_a_disk_that_filled_under_a_large_write_cache, 0, getenv("NATSD_LONG") != NULL ? 24 : 4);
+    tcase_add_loop_test(tc, the_reserve_covers_the_replay_of_large_messages, 0, 2);
+    tcase_add_test(tc, a_replay_that_does_not_fit_holds_up_no_removal);
     tcase_add_test(tc, a_filtered_purge_of_large_messages_keeps_to_its_slices);
     tcase_add_loop_test(tc, a_removal_frees_space_after_the_reserve_was_taken, 0, 2);)
