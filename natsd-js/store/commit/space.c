@@ -228,6 +228,8 @@ review(struct store *store, struct mono now)
 		journal_trim(store->journal);
 	if (x->peak * store->shared->count <= sizes_covered(store, x->cover) / COVER_GROWTH)
 		x->cover /= COVER_GROWTH;
+	/* Writers may be using a larger reserve that an earlier run has left. */
+	x->cover = MAX(x->cover, MIN(2 * x->peak * store->shared->count, sizes_cover_most(store)));
 	x->peak = 0;
 	x->look_at = now;
 	x->review_at = mono_add_ms(now, REVIEW_MS);
