@@ -57,7 +57,7 @@ stream_unstick(struct stream *s)
 uint64_t
 keep_waits(const struct store *store)
 {
-	uint64_t most = store_is_full(store) ? UINT64_MAX : 2 * store->options.write_cache;
+	uint64_t most = 2 * store->options.write_cache;
 	uint64_t stuck = store->commit->stuck_bytes < most ? store->commit->stuck_bytes : most;
 
 	return (store->blocks->tail_bytes > stuck ? store->blocks->tail_bytes - stuck : 0);

@@ -15,8 +15,8 @@
  * Several owners share the folder and what is counted here; each copies its own streams.
  *
  * Bounds: what stuck streams have in memory is what waited when they failed, at most twice the write
- * cache; more of it counts for the others again, except on a full disk, where that would only hold up
- * removals.  When the kept files hold as much as a whole journal, stuck streams accept no changes but their deletion.
+ * cache; more of it counts for the others again.  When the kept files hold as much as a whole journal,
+ * stuck streams accept no changes but their deletion.
  *
  * A stream that is offline because its files could not be read when the store was opened, but of
  * which the journal has something, is stuck in the same way; it is not probed.

@@ -34,13 +34,19 @@ commit_exceeds_reserved_space(const struct store *store, unsigned part)
 }
 
 /* Whether writers must wait for a checkpoint: the unwritten bytes exceed twice the write cache, or
- * the disk space reserved for them.  Nobody waits while checkpoints fail. */
+ * the disk space reserved for them.  Nobody waits while checkpoints fail.  No checkpoint writes a
+ * stuck stream (keep.h) either, so beside one only the bound on memory holds, and on a full disk,
+ * which takes no new messages, not even that. */
 static bool
 is_behind(const struct store *store)
 {
 	uint64_t waits = commit_waiting_bytes(store);
+	bool has_stuck = store->commit->stuck_count > 0;
 
-	return (!store->cut_failed && ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) || commit_exceeds_reserved_space(store, 1)));
+	if (store->cut_failed || (has_stuck && store_is_full(store)))
+		return (false);
+	return ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) ||
+	    (!has_stuck && commit_exceeds_reserved_space(store, 1)));
 }
 
 /*
