@@ -69,13 +69,13 @@ def memory_is_bounded(server):
 	before = status(server, "VmRSS")
 	shown = sizes(server)
 	true(shown["/metrics"] < 1 << 18, shown)
-	first = status(server, "VmRSS")
-	peak = status(server, "VmHWM") - before
+	first = status(server, "VmHWM")  # VmRSS depends on whether the allocator has just given the last page back
+	peak = first - before
 	print("# a page of %d bytes: %d more at the peak" % (max(shown.values()), peak))
 	true(peak < CROWD * BYTES_A_CONN + 4 * max(shown.values()), "%d bytes more, for %r" % (peak, shown))
 	for _ in range(5):
 		sizes(server)
-	true(status(server, "VmRSS") - first < KEPT, "%d -> %d" % (first, status(server, "VmRSS")))
+	true(status(server, "VmHWM") - first < KEPT, "%d -> %d" % (first, status(server, "VmHWM")))
 
 
 def worked(server):
