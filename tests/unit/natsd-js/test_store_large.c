@@ -221,10 +221,13 @@ END_TEST
 START_TEST(larger_than_the_journal)
 {
 	struct disk *d = any_disk(64u << 20);
-	struct store *store = open_store(d);
+	struct store_options o = options();
 	struct stream_identity c = { .account = STR("A"), .name = STR("S"), .created = 1 };
+	struct store *store;
 	struct stream *s;
 
+	o.reserve = 0; /* A reserve smaller than the message would ask for a checkpoint, and leave nothing to replay. */
+	store = open_as(d, &o);
 	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	ck_assert(is_unfinished(put(s, 1, 3u << 20))); /* there is no folder */
 	wait(store);
