@@ -10,7 +10,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness import Server, add, becomes, equal, main, need_long, test, true
+from harness import Server, add, becomes, equal, main, need_long, test, true, wait_until
 from harness.cluster import Cluster, frozen
 from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
@@ -204,6 +204,9 @@ def no_id_is_forgotten_in_vain():
 		send_small(js, 0, 40000, "ids")
 		js.api("STREAM.PURGE.S")
 		js.restart()
+		(store_of(js.server) / "reserve").unlink()  # The traffic has enlarged it, and a full disk would get that part back.
+		js.restart()
+		wait_until(lambda: real_bytes(folder, "reserve") > 2 * MIB, "a reserve of the least size")
 		filler = fill_folder(folder)
 		becomes(lambda: code(js.publish("s.a")), 10023)
 		filler.unlink()
