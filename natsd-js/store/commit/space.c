@@ -189,6 +189,7 @@ look(struct store *store, struct totals *t, struct space_gauge *g, struct mono n
 	track_clearing(x, t, now);
 	*g = gauge_of(store, t, free_bytes);
 	x->level = space_level(g);
+	x->margin = g->margin;
 	x->shortfall = less(g->margin, g->free);
 	x->look_beyond = t->intake + less(g->free, g->ample) / INTAKE_SHARE;
 	x->has_cleared |= x->level < LEVEL_CLEARING && x->clearing_until.ns != 0 &&
@@ -470,10 +471,14 @@ store_expect_space(struct store *store, uint64_t bytes)
 		(void)atomic_compare_exchange_strong(&x->level, &full, LEVEL_CLEARING);
 }
 
+/* Measures anew, since callers remove data by the result, and another program may have gone on filling the disk. */
 uint64_t
 store_shortfall(const struct store *store)
 {
-	return (shared_space(store)->shortfall);
+	const struct space *x = shared_space(store);
+	uint64_t measured = x->shortfall, margin = x->margin, room;
+
+	return (disk_space(store->disk, store->top, &room) != 0 ? measured : MAX(measured, less(margin, room)));
 }
 
 uint64_t

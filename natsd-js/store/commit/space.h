@@ -42,6 +42,7 @@ struct space {
 
 	/* These describe the whole store, and are used only in its first owner. */
 	_Atomic enum space_level level;
+	_Atomic uint64_t margin;      /* the free space below which new messages are refused */
 	_Atomic uint64_t shortfall;   /* how much more free space new messages needed at the last measurement */
 	_Atomic uint64_t cache_bytes; /* the most `pending` that the reserve covers, for each owner */
 	_Atomic uint64_t freed;	      /* size of recent removals that have not yet made publishes wait for their space */

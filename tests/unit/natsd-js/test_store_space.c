@@ -390,6 +390,23 @@ START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
 }
 END_TEST
 
+START_TEST(the_shortfall_includes_what_was_taken_since_the_last_turn)
+{
+	uint64_t before;
+
+	configure(1u << 20);
+	options.reserve = 4 * MIB;
+	begin();
+	pass_seconds(3);
+	disk_memory_set_capacity(disk, usage("").bytes + MIB);
+	turn(100);
+	before = store_shortfall(store);
+	fill_disk();
+	ck_assert_uint_eq(store_shortfall(store), before + MIB);
+	end();
+}
+END_TEST
+
 /* No time passes, so the messages stay in the write cache if they fit. */
 static void
 rush(uint64_t bytes)
@@ -656,5 +673,6 @@ UNIT_MAIN("store_space",
     tcase_add_loop_test(tc, a_removal_cures_a_disk_that_filled_under_a_large_write_cache, 0, getenv("NATSD_LONG") != NULL ? 24 : 4);
     tcase_add_loop_test(tc, the_reserve_covers_the_replay_of_large_messages, 0, 2);
     tcase_add_test(tc, a_replay_that_does_not_fit_holds_up_no_removal);
+    tcase_add_test(tc, the_shortfall_includes_what_was_taken_since_the_last_turn);
     tcase_add_test(tc, a_filtered_purge_of_large_messages_keeps_to_its_slices);
     tcase_add_loop_test(tc, a_removal_frees_space_after_the_reserve_was_taken, 0, 2);)
