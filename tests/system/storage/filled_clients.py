@@ -19,7 +19,7 @@ from harness.wire import HEADERS, Client
 NO_ROOM, ACCOUNT_LIMIT, STORE_FAILED, DOES_NOT_FIT = 10023, 10002, 10077, 10047
 NO_STREAM, NO_CONSUMER, NO_MESSAGE, NO_LEADER = 10059, 10014, 10037, 10008
 PATIENCE = 20
-# A follower asks its leader to evict, so in a cluster a stream counts as receiving for so long after its last replica got a publish.
+# A follower asks its leader to evict, so in a cluster a stream counts as receiving for so long after a publish.
 RECEIVING_S = 2
 FULL = re.compile("no space left|the disk is full")
 STORED = re.compile(rb'MSG R\.(\d+) 1 \d+\r\n\{"stream":"\w+", ?"seq":(\d+)\}')
@@ -34,7 +34,6 @@ class Clients:
 		self.streams, self.deleted = [], []
 		self.leaders = {}  # by stream: who led at the last look, and since when
 		self.received = {}  # by stream: the time of its last publish to a full disk
-		self.travelling = set()  # streams of which a replica may not have stored that publish yet
 		self.full_below = max(8 * MIB, self.plan.scale // 3)  # free bytes; natsd may keep a margin
 
 	def js(self, stream):
@@ -85,17 +84,10 @@ class Clients:
 			message = self.js(stream).checked(reply)["message"]
 		return message["subject"], base64.b64decode(message["data"])
 
-	def is_receiving(self, stream):
-		if stream in self.travelling:
-			if all(self.copies(server).get(stream.name, {}).get("last_seq", 0) >= stream.last_seq for server in self.site.servers):
-				self.travelling.remove(stream)
-			self.received[stream] = time.monotonic()
-		return time.monotonic() < self.received.get(stream, 0) + seconds(RECEIVING_S)
-
 	def observe(self, stream, keep=None, no_eviction="it receives no publish"):
 		"""The info of a cluster may be behind, and acknowledged messages may go between two requests.  Only then does a
 		mismatch get time to end."""
-		if self.site.cluster and stream.may_evict and self.is_receiving(stream):
+		if self.site.cluster and time.monotonic() < self.received.get(stream, 0) + seconds(RECEIVING_S):
 			no_eviction = None
 		end, gone = time.monotonic() + seconds(5), set()
 		while True:
@@ -211,7 +203,7 @@ class Clients:
 			outcomes += self.judge_refusals(stream, data, set(numbers) - set(stored.values()), len(stored))
 		self.adopt_unanswered(stream, max(stored, default=0), stored)
 		if free < self.full_below:
-			self.travelling.add(stream)
+			self.received[stream] = time.monotonic()
 		self.observe(stream, no_eviction=None if free < self.full_below else f"{free} bytes were free")
 		return +outcomes
 

@@ -468,21 +468,11 @@ def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 
 
 def burst(js, subjects):
-	"""The error codes among the replies.  All must come, unless the leader ends its term because no majority has room for the burst."""
-	def has_ended():
-		while len(replies) < len(subjects) and (reply := js.poll(inbox, 1)):
-			replies.append(reply)
-		return len(replies) == len(subjects) or term() > first_term
-
-	def term():
-		return sum(group["term"] for group in raftz(js.server, "acc=A")["A"].values())
-	inbox, replies, first_term = js.listen(), [], term()
+	"""The error codes among the replies."""
+	inbox = js.listen()
 	for subject in subjects:
 		js.post(subject, "x" * 50000, reply=inbox.subject)
-	wait_until(has_ended, "the replies", 30)
-	if len(replies) < len(subjects):
-		js.cluster.leader()
-	return {reply.json["error"]["err_code"] for reply in replies if "error" in reply.json}
+	return {reply.json["error"]["err_code"] for _ in subjects for reply in inbox.take(1) if "error" in reply.json}
 
 
 def take_space(node, size):
