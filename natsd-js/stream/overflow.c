@@ -8,6 +8,8 @@
 /* After a stream has failed to free space on a full disk, it waits this long before it tries again,
  * since each attempt visits all its block files. */
 #define JUDGE_NS (50 * NS_PER_MS)
+/* For so long after a publish a leader evicts for a follower with a full disk, which asks once a second. */
+#define RECEIVING_NS (1500 * NS_PER_MS)
 /* Least interval between warnings that a full disk has shortened a stream's duplicate window. */
 #define WARN_NS (600 * NS_PER_S)
 
@@ -68,8 +70,11 @@ overflow_evict_for_follower(struct js_stream *s, uint64_t below, uint64_t limit)
 {
 	if (!discards_old(s) || limit != s->limits.max_bytes)
 		return (false);
-	if (below > stream_first_seq(s->stored) && below <= stream_last_seq(s->stored) && evicts_by_itself(s) &&
-	    !is_evicting(s) && !js_stream_is_busy(s) && lane_has_room(s->lane, 0))
+	if (below <= stream_first_seq(s->stored) || below > stream_last_seq(s->stored) || is_evicting(s))
+		return (true);
+	if (s->js->now - s->eviction.published_at >= RECEIVING_NS)
+		return (false);
+	if (evicts_by_itself(s) && !js_stream_is_busy(s) && lane_has_room(s->lane, 0))
 		(void)purge_below(s, below, "a follower's disk");
 	return (true);
 }
@@ -163,6 +168,7 @@ overflow_make_room(struct js_stream *s)
 	struct store *store = s->lane->store;
 	bool gives_way;
 
+	s->eviction.published_at = s->js->now;
 	if (store_rule(store, USE_MESSAGE) != SPACE_REFUSE)
 		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
 	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.next_attempt_at)

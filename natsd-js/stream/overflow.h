@@ -24,8 +24,8 @@ enum result overflow_make_room(struct js_stream *);
 
 /*
  * overflow_evict_for_follower - evicts the messages below `below` for a follower with a full disk,
- * which asks again until they are gone.  false: asking is futile, since the stream never evicts, or
- * its max_bytes is not `limit`.
+ * which asks again until they are gone.  false: declined, since the stream never evicts, its
+ * max_bytes is not `limit`, or it receives no publishes at present.
  */
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
 

@@ -8,6 +8,7 @@ import random
 import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 from harness import Server, add, becomes, equal, main, need_long, test, true, wait_until
@@ -374,6 +375,26 @@ def nothing_is_evicted_for_a_follower_that_has_missed_a_higher_limit():
 		cluster.start(follower)
 		follower.wait_log("'A > S' is stopped")
 		equal(leader.copy_of()["first_seq"], 1)
+
+
+@test(server=False, natsd_only=True)
+def a_returning_follower_costs_an_idle_stream_nothing():
+	"""The messages take more of the follower's disk than it has, and more than max_bytes."""
+	with UnevenCluster((200, 200, 32)) as cluster:
+		leader, _, follower = cluster.servers
+		cluster.js.stream(max_bytes=20 * MIB)
+		cluster.elect(leader)
+		follower.stop()
+		js = cluster.connect(leader)
+		js.send("PUB s.a 0\r\n\r\n" * 550000)
+		js.reaches("S", 550000)
+		time.sleep(2)  # the time for which a stream counts as receiving
+		cluster.start(follower)
+		wait_until(lambda: "'A > S' is stopped" in follower.log() or evicted(js), "a full follower", 60, 0.2)
+		equal(leader.copy_of()["first_seq"], 1)
+		becomes(lambda: (js.store("s.a"), health(follower))[1], {"status": "ok"}, 60, 0.2, "the follower, with new publishes")
+		true(evicted(js) > 0, "nothing was evicted")
+		has_lost_only_its_excess(js, 20 * MIB)
 
 
 @test(server=False, natsd_only=True)
