@@ -50,7 +50,8 @@ EXTRA_DIST += tests/pinned
 HEAVY_TESTS = tests/system/containment/waiting.py tests/system/replicated/fitness.py tests/system/replicated/currency.py \
 	tests/system/replicated/small_members.py tests/system/storage/space.py tests/system/supervisor/machines.py \
 	tests/system/replicated/scenarios.py tests/system/containment/work.py tests/system/replicated/forks.py \
-	tests/system/storage/sudden_fill.py tests/unit/natsd-js/test_store_model tests/unit/store_disks tests/unit/store_codings
+	tests/system/storage/sudden_fill.py tests/system/storage/tight_followers.py \
+	tests/unit/natsd-js/test_store_model tests/unit/store_disks tests/unit/store_codings
 # .ci/run runs these only in its build with kill points.
 KILL_ONLY_TESTS = tests/system/storage/odd_volumes.py $(SYSTEM_KILL_TESTS) tests/check-pinned
 FIRST_TESTS = $(filter-out $(HEAVY_TESTS) $(HOUSE_TESTS) $(KILL_ONLY_TESTS),$(TESTS))

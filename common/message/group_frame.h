@@ -172,6 +172,12 @@ enum group_verb {
 	GROUP_OTHER_HISTORY,
 	/* From natsd-raft, before a leader's snapshot of this `index`: that leader's log is proven to continue the one that was here. */
 	GROUP_CONTINUED,
+	/*
+	 * From natsd-raft, with each GROUP_CONTACTS and whenever a limit falls.  data: for each
+	 * server with little disk space, this one included, its peer id and the bytes that all
+	 * groups together should have in flight to it (u64 each).  A natsd that is down has 0.
+	 */
+	GROUP_FLIGHT_LIMITS,
 };
 
 static inline size_t

@@ -133,7 +133,8 @@ cluster_new(struct jetstream *js)
 	uint64_t self = peer_of_name(js_server_name(js));
 
 	*cl = (struct cluster){ .js = js, .control = must_alloc(sizeof(*cl->control)), .self = self,
-		.groups = { .self = self, .log_budget = LOG_BUDGET_LEAST, .elected = answer_election },
+		.groups = { .self = self, .log_budget = LOG_BUDGET_LEAST, .flight_limits = BUF_UNBOUNDED,
+		    .elected = answer_election },
 		.calls.body = BUF_UNBOUNDED, .started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED, .unpacked = BUF_UNBOUNDED };
 	*cl->control = (struct control){ .cluster = cl, .replay_end = UINT64_MAX, .intact_end = UINT64_MAX,
@@ -189,6 +190,7 @@ cluster_free(struct cluster *cl)
 	nodes_free(cl);
 	calls_free(cl->js);
 	id_table_free(&cl->groups.by_id);
+	buf_free(&cl->groups.flight_limits);
 	buf_free(&cl->text);
 	buf_free(&cl->unpacked);
 	buf_free(&cl->control->kept_logs);

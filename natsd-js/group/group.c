@@ -588,6 +588,10 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 		js->groups->log_budget = MAX(f->index / LOG_BUDGET_PART, LOG_BUDGET_LEAST);
 		js->groups->key_id = f->term;
 	}
+	if (f->verb == GROUP_FLIGHT_LIMITS) {
+		js->groups->flight_limits.len = 0;
+		must(buf_add_str(&js->groups->flight_limits, f->data));
+	}
 	if (g == NULL)
 		return;
 	if (f->verb == GROUP_COMMITTED)

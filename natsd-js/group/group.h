@@ -64,6 +64,7 @@ struct groups { /* all Raft groups of this server */
 	uint64_t key_id;
 	/* Bytes of unapplied proposals and of the output that waits for them, over all groups. */
 	uint64_t in_flight;
+	struct buf flight_limits; /* the data of the last GROUP_FLIGHT_LIMITS frame */
 	/* natsd-raft has reported every election that this server won before this time; 0: no
 	 * report yet. */
 	int64_t reported_at;

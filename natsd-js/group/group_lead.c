@@ -124,6 +124,48 @@ room(const struct group *g, enum admission kind)
 	return (g->js->groups->in_flight >= shared ? IN_FLIGHT_LEAST : IN_FLIGHT_MAX);
 }
 
+/* The bytes that all groups may have in flight to a server; 0 if it is down. */
+static uint64_t
+flight_limit(const struct groups *all, uint64_t server)
+{
+	struct rd in = rd_of(all->flight_limits.data, all->flight_limits.len);
+
+	while (rd_left(&in) >= 8 + 8) {
+		uint64_t id = rd_u64(&in), limit = rd_u64(&in);
+
+		if (id == server)
+			return (limit);
+	}
+	return (UINT64_MAX);
+}
+
+/*
+ * Whether more proposals might not fit on this server's disk, or on those of a majority.  Such
+ * proposals could no longer be refused, only dropped by an election.  A follower that the majority
+ * does not need slows nothing.
+ */
+static bool
+may_overrun_disks(const struct group *g)
+{
+	const struct groups *all = g->js->groups;
+	unsigned limited = 0, available = 1;
+
+	if (all->flight_limits.len == 0 || fifo_size(&g->pending) < IN_FLIGHT_LEAST || (g->opening.options & GROUP_VOLATILE) != 0)
+		return (false);
+	for (unsigned i = 0; i < g->peer_count; i++) {
+		const struct group_peer *p = &g->peers[i];
+		uint64_t limit = flight_limit(all, p->id);
+
+		if (p->id == all->self || (p->state & PEER_MEMBER) == 0 || limit == 0)
+			continue;
+		if (all->in_flight >= limit)
+			limited++;
+		else if ((p->state & PEER_LIVE) != 0)
+			available++;
+	}
+	return (all->in_flight >= flight_limit(all, all->self) || (limited > 0 && available < g->status.quorum));
+}
+
 enum result
 group_admit(const struct group *g, enum admission kind)
 {
@@ -131,7 +173,7 @@ group_admit(const struct group *g, enum admission kind)
 		return ((g->status.state & GROUP_REFUSES) != 0 ? RESULT_FULL : WAIT_PEER);
 	if (in_flight(g) >= room(g, kind) || fifo_size(&g->pending) >= 2 * g->js->groups->log_budget || hub_restarting(g->js->hub))
 		return (WAIT_PEER);
-	return (RESULT_OK);
+	return (kind == ADMIT_BULK && may_overrun_disks(g) ? WAIT_PEER : RESULT_OK);
 }
 
 /* Other members may put items between the leader's own.  A snapshot takes many slices, and is compared once. */

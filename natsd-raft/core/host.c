@@ -43,6 +43,7 @@ raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t s
 	h->timers = must_have(wheel_new(mono_of(now)));
 	h->patience = PATIENCE;
 	h->memory_budget = RAFT_MEMORY_BUDGET;
+	h->flight_limit = UINT64_MAX;
 	h->free_bytes = UINT64_MAX;
 	return (h);
 }
@@ -104,6 +105,8 @@ raft_flush(struct raft_host *h)
 	struct mono next;
 	struct raft *g;
 
+	if (h->now >= h->pulse_at || space_flight_limit(h) < h->flight_limit / 2)
+		remote_announce_flight_limit(h);
 	if (h->now >= h->pulse_at)
 		remote_pulse(h);
 	if (h->open_group != NULL)

@@ -107,6 +107,7 @@ alert_groups(struct raft_host *h, const struct raft_remote *r)
 {
 	struct raft *g;
 
+	h->flight_limit_fell |= r->patience == 0;
 	for (size_t at = 0; (g = id_table_next(&h->groups, &at)) != NULL;) {
 		if (members_find(g, r->id) == NULL)
 			continue;
@@ -132,6 +133,28 @@ wake_leaders(struct raft_host *h)
 	for (size_t at = 0; (g = id_table_next(&h->groups, &at)) != NULL;)
 		if (g->role == RAFT_LEADER && g->asleep)
 			leader_wake(g);
+}
+
+void
+remote_announce_flight_limit(struct raft_host *h)
+{
+	uint64_t limit = space_flight_limit(h);
+	struct raft_remote *r;
+
+	h->flight_limit_fell |= limit < h->flight_limit;
+	h->flight_limit = limit;
+	if (limit == UINT64_MAX)
+		return;
+	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;)
+		send_signal(h, r, NO_GROUP, &(struct wire_signal){ .type = SIGNAL_FLIGHT_LIMIT, .value = limit });
+}
+
+uint64_t
+raft_flight_limit(const struct raft_host *h, const struct raft_remote *r)
+{
+	if (r->patience == 0 && r->name[0] != '\0')
+		return (0);
+	return (h->now < r->flight_limit_until ? r->flight_limit : UINT64_MAX);
 }
 
 void
@@ -204,6 +227,10 @@ remote_receive(struct raft_host *h, const struct wire_signal *s)
 		compare_clocks(h, r, s);
 		steady &= r->is_full == r->said_full;
 		r->is_full = r->said_full;
+	} else if (s->type == SIGNAL_FLIGHT_LIMIT) {
+		h->flight_limit_fell |= s->value < raft_flight_limit(h, r);
+		r->flight_limit = s->value;
+		r->flight_limit_until = h->now + RECENT_MS;
 	}
 	r->said_full = s->type == SIGNAL_FULL;
 	if (!steady || r->patience == 0)

@@ -78,6 +78,9 @@ struct raft_host {
 	/* `now` on the server's clock (server_clock.h), in ns; the caller keeps it up to date. */
 	int64_t clock;
 	int64_t pulse_at;
+	uint64_t flight_limit; /* what this server last announced, see raft_flight_limit() */
+	/* Some server has lowered its limit on the bytes in flight.  The caller clears this. */
+	bool flight_limit_fell;
 	/* How many keep-alive periods of our silence the other servers are asked to tolerate.  0:
 	 * this server is shutting down. */
 	unsigned patience;
@@ -123,6 +126,8 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	/* The server has just reported a full disk; copied to is_full at its next keep-alive. */
 	bool said_full;
 	bool is_full;	   /* the server reported a full disk with its last keep-alive */
+	uint64_t flight_limit;	 /* what the server last announced, see raft_flight_limit() */
+	int64_t flight_limit_until; /* when that limit ends unless the server repeats it */
 	unsigned references;
 	struct { /* by how much our clock is ahead of that server's, in ns */
 		/* Lower and upper bound of the clock offset, from the last keep-alive. */
@@ -494,6 +499,10 @@ int64_t raft_heard(const struct raft *, const struct raft_peer *);
 enum raft_resource raft_exhausted(const struct raft *);
 /* raft_budget - the bytes that all logs may use: the smaller of the memory and disk budgets. */
 uint64_t raft_budget(const struct raft_host *);
+/* raft_flight_limit - the bytes of uncommitted entries, over all groups, that another server's disk
+ * can be expected to take from us.  UINT64_MAX if it has plenty of space, or does not say; 0 if
+ * it is a natsd that has stopped sending keep-alives. */
+uint64_t raft_flight_limit(const struct raft_host *, const struct raft_remote *);
 bool raft_wants_snapshot(const struct raft *); /* whether natsd-js should compact the log soon */
 /* raft_is_blocked - whether this leader can commit nothing, because no majority has disk space for
  * an entry that an earlier leader may have committed. */

@@ -92,6 +92,7 @@ bool remote_is_up(const struct raft_peer *);
  * or a test says that it runs.  False for NULL. */
 bool remote_may_be_silent(const struct raft *, const struct raft_peer *);
 void remote_heard(struct raft_host *, struct raft_remote *);
+void remote_announce_flight_limit(struct raft_host *);
 void remote_pulse(struct raft_host *);
 void remote_receive(struct raft_host *, const struct wire_signal *);
 void remote_signal(struct raft *, const struct raft_peer *, struct wire_signal);
@@ -277,6 +278,8 @@ bool space_fits(const struct raft *, const struct wire_append *);
 enum raft_resource space_lacking(const struct raft *);
 /* Whether the disk has no room for new messages, however short the logs are. */
 bool space_is_full(const struct raft_host *);
+/* space_flight_limit - what raft_flight_limit() should return for this server on the others. */
+uint64_t space_flight_limit(const struct raft_host *);
 /* Whether the log uses more than half of its share of memory or disk space. */
 bool space_is_half_used(const struct raft *);
 void space_freed(struct raft *);  /* after a compaction: tells the leader that we have room */

@@ -12,6 +12,7 @@
  *
  * A server whose disk is full says so with its pulse, and counts as overfull in all groups.  Otherwise a leader would append
  * messages that its majority cannot take, and they would hold up every later entry, including that of a purge.
+ * For the same reason a server with little space limits the bytes that leaders have in flight to it.
  *
  * Another program can fill the disk at any moment.  So the unsynced entries of all groups stay within
  * a *window* that the log's reserve can take, and further ones wait in backlog.c.  An entry is refused
@@ -43,6 +44,13 @@ uint64_t
 raft_budget(const struct raft_host *h)
 {
 	return (MIN(h->memory_budget, disk_budget(h)));
+}
+
+/* Half of the budget, since several servers lead.  Where memory is scarcer, its own limits apply. */
+uint64_t
+space_flight_limit(const struct raft_host *h)
+{
+	return (disk_budget(h) < h->memory_budget ? disk_budget(h) / 2 : UINT64_MAX);
 }
 
 static uint64_t
@@ -130,10 +138,17 @@ is_short_of_space(const struct raft *g)
 	    (raft_exhausted(g) == RESOURCE_DISK && !disk_takes(gauge_at(h, h->written, h->kept_for_js_bytes + h->log_bytes), USE_MESSAGE)));
 }
 
+/*
+ * Whether a follower that is short of space should wait for the leader's snapshot instead of fetching
+ * entries.  A leader may make none while too few members have all its committed messages
+ * (g->secured), so then the wait ends as soon as commits cease.
+ */
 static bool
 awaits_snapshot(const struct raft *g)
 {
-	return (g->leader_commit > g->log.last.index && is_within(g, g->leader_commit_at, SNAPSHOT_WAIT_MS));
+	int64_t wait = g->secured < g->leader_commit ? HEARTBEAT_MS / 2 : SNAPSHOT_WAIT_MS;
+
+	return (g->leader_commit > g->log.last.index && is_within(g, g->leader_commit_at, wait));
 }
 
 bool

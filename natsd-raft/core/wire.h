@@ -199,6 +199,9 @@ enum {
 	/* A follower's disk has no room for the entry at `index`.  value: 1 if that follower may
 	 * have lost entries, else 0. */
 	SIGNAL_NO_ROOM = 15,
+	/* The sender has little disk space: a leader should have at most `value` bytes in flight to
+	 * it, over all groups.  Repeated with each keep-alive for as long as that holds. */
+	SIGNAL_FLIGHT_LIMIT = 16,
 };
 
 struct wire_signal {

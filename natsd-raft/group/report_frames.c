@@ -10,6 +10,7 @@
 #define CONTACTS_MS 1000
 #define CONTACT_BYTES 16u
 #define MEASURE_BYTES 24u
+#define FLIGHT_LIMIT_BYTES 16u
 
 int
 report_frame(struct groups *gs, struct frame_group f)
@@ -327,6 +328,30 @@ send_contacts(struct groups *gs)
 	    .data = { contacts, wr_len(&heard) } });
 }
 
+static void
+write_flight_limit(struct wr *out, uint64_t server, uint64_t limit)
+{
+	if (limit == UINT64_MAX)
+		return;
+	wr_u64(out, server);
+	wr_u64(out, limit);
+}
+
+static void
+send_flight_limits(struct groups *gs)
+{
+	char limits[GROUP_PEERS_MAX * FLIGHT_LIMIT_BYTES];
+	struct wr out = wr_of(limits, sizeof(limits));
+	struct raft_host *h = gs->host;
+	const struct raft_remote *r;
+
+	h->flight_limit_fell = false;
+	write_flight_limit(&out, h->id, h->flight_limit);
+	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;)
+		write_flight_limit(&out, r->id, raft_flight_limit(h, r));
+	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_FLIGHT_LIMITS, .data = { limits, wr_len(&out) } });
+}
+
 int64_t
 report_turn(struct groups *gs)
 {
@@ -341,6 +366,8 @@ report_turn(struct groups *gs)
 			report_group(gs, g, true);
 		}
 	}
+	if ((now >= gs->contacts_at || gs->host->flight_limit_fell) && has_room(gs))
+		send_flight_limits(gs);
 	if (now >= gs->contacts_at && has_room(gs)) {
 		gs->contacts_at = now + CONTACTS_MS;
 		send_contacts(gs);

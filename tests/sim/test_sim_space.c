@@ -215,6 +215,47 @@ START_TEST(a_leader_that_may_not_compact_is_congested_until_the_member_is_comple
 }
 END_TEST
 
+START_TEST(a_needed_follower_waits_for_no_snapshot_that_its_leader_may_not_make)
+{
+	uint64_t index;
+
+	depend_on_an_incomplete_member(_i);
+	third->host->free_bytes = 8 << 20;
+	third->host->reserve_bytes = third->host->kept_for_js_bytes = 32 << 20;
+	network_heal(sim);
+	sim_run(sim, 3000);
+	propose_four_megabytes();
+	sim_run(sim, 100);
+	sim_compact(leader);
+	ck_assert_uint_lt(third->raft->log.last.index, leader->raft->commit);
+	ck_assert_ptr_nonnull(leader->raft->postponed[0]);
+	network_isolate(second);
+	index = sim_propose(leader);
+	sim_run(sim, 2500);
+	ck_assert_uint_ge(leader->raft->commit, index);
+}
+END_TEST
+
+START_TEST(a_leader_learns_of_little_space_before_the_next_keep_alive)
+{
+	const struct raft_remote *remote;
+
+	start_three(_i);
+	remote = id_table_get(&leader->host->remotes, third->id);
+	ck_assert_uint_eq(raft_flight_limit(leader->host, remote), UINT64_MAX);
+	third->host->free_bytes = 32 << 20;
+	(void)sim_propose(leader);
+	sim_run(sim, 50);
+	ck_assert_uint_eq(raft_flight_limit(leader->host, remote), 2 << 20);
+	third->host->free_bytes = UINT64_MAX;
+	sim_run(sim, 4000);
+	ck_assert_uint_eq(raft_flight_limit(leader->host, remote), UINT64_MAX);
+	sim_crash(third);
+	sim_run(sim, 2000);
+	ck_assert_uint_eq(raft_flight_limit(leader->host, remote), 0);
+}
+END_TEST
+
 START_TEST(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full)
 {
 	start_three(_i);
@@ -339,6 +380,8 @@ UNIT_MAIN("sim_space",
 	SCRIPT(an_entry_that_one_of_two_members_lacks_is_kept);
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
+	SCRIPT(a_needed_follower_waits_for_no_snapshot_that_its_leader_may_not_make);
+	SCRIPT(a_leader_learns_of_little_space_before_the_next_keep_alive);
 	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);
 	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
 	SCRIPT(complete_followers_keep_their_long_logs_and_hold_the_leader_back);

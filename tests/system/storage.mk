@@ -4,7 +4,7 @@ STORAGE_TESTS = tests/system/storage/full_disk.py tests/system/storage/space.py 
 	tests/system/storage/power_cut.py tests/system/storage/files.py tests/system/storage/erasure.py \
 	tests/system/storage/releases.py tests/system/storage/long_requests.py \
 	tests/system/storage/large.py tests/system/storage/limits_fit.py tests/system/storage/odd_volumes.py \
-	tests/system/storage/filled_volumes.py tests/system/storage/sudden_fill.py
+	tests/system/storage/filled_volumes.py tests/system/storage/sudden_fill.py tests/system/storage/tight_followers.py
 TESTS += $(STORAGE_TESTS)
 dist_check_SCRIPTS += $(STORAGE_TESTS)
 EXTRA_DIST += tests/system/storage/make_data.py tests/system/storage/data \
