@@ -253,7 +253,7 @@ bool store_carry(struct store *, uint64_t life, uint64_t position);
 size_t store_staged(const struct store *);
 bool stream_copy_keys(struct stream *, size_t from, struct buf *to);
 
-/* store_wants_submit - the open commit has so much to write to a block that waiting would only delay later output. */
+/* store_wants_submit - the open commit has so much to write that waiting would only delay later output. */
 bool store_wants_submit(const struct store *);
 
 /*

@@ -125,7 +125,7 @@ commit_count_bundle(struct stream *s, size_t bytes)
 bool
 store_wants_submit(const struct store *store)
 {
-	return (store->commit->bundle_is_full);
+	return (store->commit->bundle_is_full || journal_staged(store->writer) > store->options.journal.segment_bytes / 2);
 }
 
 void
