@@ -382,19 +382,21 @@ def a_returning_follower_costs_an_idle_stream_nothing():
 	"""The messages take more of the follower's disk than it has, and more than max_bytes."""
 	with UnevenCluster((200, 200, 32)) as cluster:
 		leader, _, follower = cluster.servers
-		cluster.js.stream(max_bytes=20 * MIB)
+		cluster.js.stream(max_bytes=4 * MIB)
 		cluster.elect(leader)
 		follower.stop()
+		(follower.data / "filler").write_bytes(bytes(shutil.disk_usage(follower.data).free - 17 * MIB // 2))
 		js = cluster.connect(leader)
-		js.send("PUB s.a 0\r\n\r\n" * 550000)
-		js.reaches("S", 550000)
+		js.send("PUB s.a 0\r\n\r\n" * 120000)
+		js.reaches("S", 120000)
 		time.sleep(2)  # the time for which a stream counts as receiving
 		cluster.start(follower)
 		wait_until(lambda: "'A > S' is stopped" in follower.log() or evicted(js), "a full follower", 60, 0.2)
+		time.sleep(2)  # two of its requests to evict
 		equal(leader.copy_of()["first_seq"], 1)
 		becomes(lambda: (js.store("s.a"), health(follower))[1], {"status": "ok"}, 60, 0.2, "the follower, with new publishes")
 		true(evicted(js) > 0, "nothing was evicted")
-		has_lost_only_its_excess(js, 20 * MIB)
+		has_lost_only_its_excess(js, 4 * MIB)
 
 
 @test(server=False, natsd_only=True)
