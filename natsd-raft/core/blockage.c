@@ -110,3 +110,15 @@ blockage_note_peer_full(struct raft *g, struct raft_peer *p, const struct wire_s
 	election_follow(g, g->term);
 	election_start(g);
 }
+
+/*
+ * A natsd up to 1.1.0 reports neither a refused entry nor a limit on the bytes in flight.  It only
+ * says that its log lacks disk space, and asks for the same entries again and again.  That proves
+ * nothing about entries of earlier terms, so it counts as a member that may have lost data.
+ */
+void
+blockage_note_catchup(struct raft *g, struct raft_peer *p, uint64_t index)
+{
+	if (p->lacks == RESOURCE_DISK && remote_is_up(p) && raft_flight_limit(g->host, p->remote) == UINT64_MAX)
+		blockage_note_peer_full(g, p, &(struct wire_signal){ .index = index + 1, .value = 1 });
+}

@@ -357,6 +357,7 @@ catchup_asked(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, s
 	p->goal = g->log.last.index;
 	end_sleep(g);
 	feed_begin(g, p, ack->at, inbox);
+	blockage_note_catchup(g, p, ack->at.index);
 }
 
 static void

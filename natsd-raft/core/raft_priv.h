@@ -67,6 +67,8 @@ void backlog_run(struct raft_host *);
 /* blockage.c */
 /* Handles a follower's report that it has no disk space for an entry; the leader may step down. */
 void blockage_note_peer_full(struct raft *, struct raft_peer *, const struct wire_signal *);
+/* Call it when a follower asks for the entries after `index`; the leader may step down. */
+void blockage_note_catchup(struct raft *, struct raft_peer *, uint64_t index);
 /* Returns the first entry that a resigning leader removes for lack of disk space; index 0: none. */
 struct wire_point blockage_find_cut(const struct raft *);
 /* Removes that entry and all later ones, if this log has it and it is not committed. */

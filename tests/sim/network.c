@@ -90,7 +90,7 @@ network_send(void *server, const struct raft_message *sent)
 	sim->largest_payload = MAX(sim->largest_payload, m.payload.n);
 	FOR_SERVERS(to, sim) {
 		if (to == from || (subject.server != 0 && subject.server != to->id) ||
-		    (signal != 0 && (from->foreign || to->foreign)) ||
+		    (signal != 0 && (from->foreign || to->foreign)) || (signal >= SIGNAL_FULL && from->is_1_1_0) ||
 		    sim->cut[from->number][to->number] || happens(sim, sim->weather.loss))
 			continue;
 		post(from, to, &m, signal == SIGNAL_CHUNK && happens(sim, sim->weather.corrupt));

@@ -20,6 +20,7 @@ struct sim_server {
 	unsigned number;
 	char name[4];
 	uint64_t id;
+	bool is_1_1_0; /* the network drops its signals about disk space */
 	bool foreign; /* the network hides natsd's extensions from and to it */
 	bool wiped, forgot; /* ever: its disk; a log in memory */
 	struct raft_host *host; /* NULL: it is down */

@@ -92,6 +92,26 @@ START_TEST(entries_that_no_majority_has_room_for_block_no_later_one)
 }
 END_TEST
 
+START_TEST(a_follower_that_reports_no_refusal_blocks_no_later_entry)
+{
+	uint64_t index;
+
+	start_three(_i);
+	third->is_1_1_0 = true;
+	second->is_1_1_0 = _i % 2 == 1;
+	second->host->free_bytes = third->host->free_bytes = 7 << 20;
+	propose_four_megabytes();
+	sim_run(sim, 300);
+	ck_assert_uint_lt(leader->raft->commit, leader->raft->log.last.index);
+	sim_run(sim, 6000);
+	leader = sim_leader(sim);
+	index = sim_propose(leader);
+	ck_assert_uint_gt(index, 0);
+	sim_run(sim, 2500); /* a follower that is short of space catches up at a heartbeat */
+	ck_assert_uint_ge(leader->raft->commit, index);
+}
+END_TEST
+
 /* The leader has committed the entry with the second server, and forgets that in its crash. */
 START_TEST(a_blocked_leader_keeps_the_entries_of_an_earlier_term)
 {
@@ -376,6 +396,7 @@ UNIT_MAIN("sim_space",
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
 	SCRIPT(a_burst_reaches_a_disk_no_faster_than_its_reserve_could_take_it);
 	SCRIPT(entries_that_no_majority_has_room_for_block_no_later_one);
+	SCRIPT(a_follower_that_reports_no_refusal_blocks_no_later_entry);
 	SCRIPT(a_blocked_leader_keeps_the_entries_of_an_earlier_term);
 	SCRIPT(an_entry_that_one_of_two_members_lacks_is_kept);
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
