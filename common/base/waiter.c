@@ -7,8 +7,8 @@
 #include <sched.h>
 #include <stdatomic.h>
 
-/* A sleep shorter than this did not have to wake an idle processor, so polling would have gained
- * nothing. */
+/* A sleep shorter than this is no reason to poll.  Polling saves the time that an idle processor
+ * needs to wake up, and so short a sleep cannot have included that time. */
 #define CHEAP_NS (25 * NS_PER_US)
 /* A longer wait counts as a pause in the traffic, which discourages polling.  The limit is doubled
  * while the thread expects an answer. */
@@ -21,8 +21,8 @@
  * least 1.  Polling starts with CREDIT_TRIAL. */
 #define CREDIT_TRIAL 24
 #define CREDIT_MOST 128
-/* The lowest credit to which long waits push a thread that is not polling.  About 16 short waits
- * then make it poll. */
+/* While a thread is not polling, long waits lower its credit no further than this, so that about 16
+ * short waits make it poll again. */
 #define CREDIT_LEAST (-16)
 #define COST_MISS 2
 #define COST_GAP 8
@@ -35,8 +35,9 @@
 /* If one poll with its sched_yield() takes longer than this, another thread has used a whole time
  * slice, so the machine is busy. */
 #define CROWDED_NS NS_PER_MS
-/* Added to `crowding` for each time slice lost to another thread; each wait that polls subtracts
- * 1. */
+/* The score `crowding` measures how often polling loses the processor for a whole time slice; the
+ * higher it is, the longer polling is suspended.  Each such loss adds this much, and each wait that
+ * polls subtracts 1. */
 #define CROWDING_STEP 64
 #define CROWDING_MOST (4 * CROWDING_STEP)
 #define REST_MOST_NS (4 * NS_PER_S)
@@ -72,8 +73,9 @@ waiter_yielded(struct waiter_wait *wait, int64_t ns)
 
 /* ---- adjusting the credit for polling after a wait ---- */
 
-/* Raises the credit for polling after a short wait, by 1 for each message that polling speeds up.
- * `messages` is halved because most are counted both coming in and going out. */
+/* Raises the credit after a wait that was short enough for polling: by 1 for each message handled
+ * before the wait, and at least by 1.  `messages` is halved because it counts most of them twice,
+ * in and out. */
 static void
 earn(struct waiter_account *a, uint64_t messages)
 {
@@ -84,8 +86,10 @@ earn(struct waiter_account *a, uint64_t messages)
 		a->last_debt = 0;
 }
 
-/* Lowers the credit for polling.  A positive credit falls by `cost`; once used up, it becomes a
- * debt that is larger each time.  Any other credit falls by `delay`, down to CREDIT_LEAST. */
+/* Lowers the credit, a score that must be positive for the thread to poll.  A positive credit falls
+ * by `cost`.  If none is left, the credit becomes a debt, which is larger each time, up to
+ * DEBT_MOST, so that polling stays off longer.  A credit that was not positive falls by `delay`,
+ * but not below CREDIT_LEAST. */
 static void
 charge(struct waiter_account *a, int32_t cost, int64_t delay)
 {
@@ -106,8 +110,9 @@ charge_both(struct waiter *w, int64_t delay)
 	charge(&w->accounts[1], COST_GAP, delay);
 }
 
-/* Suspends polling after a yield has lost the processor for long.  The pause is 8, 32, 128 or 512
- * times the lost time, more when that happens often, and at most REST_MOST_NS. */
+/* Suspends polling, because this thread yielded while polling and another kept the processor for
+ * long (wait->away_ns).  The pause is 8, 32, 128 or 512 times that long, depending on how often
+ * this has happened lately, and at most REST_MOST_NS. */
 static void
 rest(struct waiter *w, const struct waiter_wait *wait)
 {
@@ -121,8 +126,9 @@ rest(struct waiter *w, const struct waiter_wait *wait)
 		w->accounts[i].credit = MIN(w->accounts[i].credit, CREDIT_LEAST);
 }
 
-/* Raises or lowers the credit, depending on whether a wait of `ns` was short enough for polling.  A
- * wait that slept is allowed twice the limit, because the wake-ups made it longer. */
+/* Updates the score that decides whether the thread polls before it sleeps.  The score falls if a
+ * wait of `ns` exceeded the time limit for polling, and otherwise rises, except after a very short
+ * sleep.  For a wait without polling the limit is doubled, since wake-ups made that wait longer. */
 static void
 judge(struct waiter_account *a, const struct waiter_wait *wait, int64_t ns)
 {

@@ -37,8 +37,9 @@
 struct waiter {
 	struct waiter_account {
 		int32_t credit;
-		/* How far below 0 the credit was set when polling last used it up; 0: never, or the
-		 * credit has reached its maximum since. */
+		/* When fruitless polling uses up `credit`, that is set below 0 as a penalty, which
+		 * grows each time.  This is the last penalty; 0: none since the credit was last at
+		 * its maximum. */
 		int32_t last_debt;
 	} accounts[2];		   /* [1] for waits that expect an answer, [0] for the others */
 	/* A score of how often polling has recently lost the processor to other threads; the

@@ -13,7 +13,7 @@
 
 #define BUFFER_BYTES ((size_t)1 << 20)
 
-/* NULL: no memory. */
+/* Returns a page-aligned buffer of BUFFER_BYTES, an idle one if possible.  NULL: no memory. */
 static uint8_t *
 buffer_take(struct direct *d)
 {
@@ -25,7 +25,7 @@ buffer_take(struct direct *d)
 	return (aligned_alloc(DISK_PAGE, BUFFER_BYTES));
 }
 
-/* Preserves errno. */
+/* Puts the buffer back into the pool; if that is full, one buffer is freed.  Preserves errno. */
 static void
 buffer_return(struct direct *d, uint8_t *buffer)
 {
@@ -37,7 +37,8 @@ buffer_return(struct direct *d, uint8_t *buffer)
 	errno = saved;
 }
 
-/* The first n bytes of a vector that has them. */
+/* Copies the first n bytes of `iov`, which must hold that many, to `to`, and returns the copy as
+ * one iovec. */
 static struct iovec
 gather(uint8_t *to, const struct iovec *iov, size_t n)
 {
@@ -47,7 +48,9 @@ gather(uint8_t *to, const struct iovec *iov, size_t n)
 	return ((struct iovec){ .iov_base = to, .iov_len = n });
 }
 
-/* -1 with EINVAL: the system or the file system does not support it, or not with this alignment. */
+/* Runs `call`, preadv or pwritev, with O_DIRECT set on the descriptor, and returns its result.  -1
+ * with EINVAL: the system or the file system does not support direct I/O, or not with this
+ * alignment. */
 static ssize_t
 transfer(ssize_t (*call)(int, const struct iovec *, int, off_t), int fd, const struct iovec *pages, uint64_t at)
 {

@@ -20,12 +20,13 @@
 
 #define DIRECT_BUFFERS 4u /* kept between writes; further threads allocate their own */
 
-struct direct { /* zeroed at first */
+struct direct { /* State that all direct I/O on one disk shares.  Zero it before use. */
 	_Atomic(uint8_t *) idle[DIRECT_BUFFERS];
 	_Atomic bool refused;
 };
 
-/* direct_pwritev - as pwritev(2).  Short writes are the rule: the caller goes on with the rest. */
+/* direct_pwritev - as pwritev(2), but bypasses the page cache for whole pages.  It often writes
+ * only part of the data, and must then be called again with the rest. */
 ssize_t direct_pwritev(struct direct *, int fd, const struct iovec *, int n, uint64_t at);
 /* direct_pread - as pread(2); an ordinary one unless memory and offset are aligned. */
 ssize_t direct_pread(struct direct *, int fd, void *, size_t n, uint64_t at);

@@ -15,7 +15,7 @@
 #define FOREIGN_STORE_NAME "jetstream"	  /* nats-server's directory in store_dir */
 #define FOREIGN_ORIGIN_NAME "natsd.origin" /* the file that holds a struct foreign_origin */
 /* Empty marker files in natsd's store: */
-#define FOREIGN_FETCHED_NAME "fetched"	 /* this server has fetched its streams from its peers */
+#define FOREIGN_FETCHED_NAME "fetched" /* this server has fetched its streams from its peers */
 #define FOREIGN_LEFT_OUT_NAME "left-out" /* the import skipped part of nats-server's store */
 #define FOREIGN_NAMES_MAX 200u
 

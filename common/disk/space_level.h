@@ -10,7 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct space_gauge { /* in bytes */
+/* The figures from which the disk's level of free space is judged; sizes are in bytes. */
+struct space_gauge {
 	uint64_t free;	       /* free space of the file system */
 	/* With less free space than this, derived data and garbage are removed sooner. */
 	uint64_t ample;

@@ -17,7 +17,8 @@ options_good(const struct journal_options *o)
 	    o->segments <= JOURNAL_SEGMENTS_MAX);
 }
 
-/* That of the largest segment that is ready, so that the first commit need not wait for one. */
+/* The segment size to start with: that of the largest free segment, so that the first commit need
+ * not wait for a new one. */
 static uint32_t
 size_found(const struct journal *j)
 {
@@ -29,7 +30,8 @@ size_found(const struct journal *j)
 	return (segment_size_for(j, largest));
 }
 
-/* The journal then keeps all its files, since it could not make them again. */
+/* Whether the disk has no room for another segment.  The journal then keeps all its files, since it
+ * could not create them again. */
 static bool
 disk_is_full(const struct journal *j)
 {

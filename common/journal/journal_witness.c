@@ -36,7 +36,10 @@ witness_read(struct journal *j, struct err *err)
 	return (0);
 }
 
-/* The name is synced, because a reserve that has this file as its guard cannot be used without it. */
+/* Creates or opens the witness, the file that records the last synced commit.  A new file's
+ * directory entry is synced, because the reserve may rely on its existence: on a full disk the
+ * reserve replaces it, so that programs that cannot read the reserve refuse the journal (`guard` in
+ * reserve.h). */
 static void
 create(struct journal *j)
 {

@@ -141,7 +141,9 @@ trust_issued_at(const struct trust *t, struct str token, enum jwt_kind kind)
 	struct jwt jwt;
 	bool trusted = jwt_decode(&jwt, token, kind, &arena, NULL) == 0 &&
 	    trust_check_algorithm(t, &jwt, NULL) == 0 && trust_issuer(t, jwt.issuer) != NULL;
-	bool unknown = arena.failed; /* lack of memory must not let an older token in */
+	/* If memory ran out, report the token as the newest possible, so that the caller does not
+	 * replace it with an older one. */
+	bool unknown = arena.failed;
 
 	arena_free(&arena);
 	if (unknown)

@@ -1,4 +1,4 @@
-/* The control messages with which the front is replaced. */
+/* Encodes and decodes the control messages with which the front is replaced. */
 #include "config.h"
 
 #include "common/message/ctl_codec.h"

@@ -96,8 +96,8 @@ enum group_verb {
 	 */
 	GROUP_READ,
 
-	/* These have no answer but the STATUS that follows from them, and are ignored when the rules
-	 * of the protocol refuse them.  index: a peer id. */
+	/* In the next three commands, `index` is a peer id.  They get no reply: success shows in a
+	 * later GROUP_STATUS, and a command that Raft's rules forbid is ignored. */
 	GROUP_STEP_DOWN, /* hands leadership to the peer whose id is in `index`; 0: to any member */
 	GROUP_ADD_PEER,
 	GROUP_REMOVE_PEER,
@@ -120,11 +120,12 @@ enum group_verb {
 	 */
 	GROUP_STATUS,
 	/*
-	 * Delivers the committed entry at `index`; entries come in order.  data: its items; other
-	 * types than NORMAL and SNAPSHOT may be among them.  Where the log was cut, one frame with
-	 * the index of the snapshot and a single SNAPSHOT item stands for everything up to there.
-	 * The commit index of the meta group is stored, without a sync of its own, so that it is
-	 * replayed without a leader.
+	 * Delivers the committed entry at `index`; entries come in order.  data: the entry's items,
+	 * which may have other types than NORMAL and SNAPSHOT.  Entries that were compacted away
+	 * are replaced by one frame with the snapshot's index and a single SNAPSHOT item.
+	 *
+	 * For the meta group, natsd-raft stores the commit index (without an extra sync), so that
+	 * after a restart it can deliver the committed entries before there is a leader.
 	 */
 	GROUP_COMMITTED,
 	GROUP_READ_OK,
@@ -147,8 +148,9 @@ enum group_verb {
 	 * one ITEM_NORMAL. */
 	GROUP_FORWARD,
 
-	/* Data above group_piece_bytes() travels in pieces; index: the offset of this one.  A frame without
-	 * data follows and stands for them all.  Other frames may come in between. */
+	/* A frame's data is sent ahead in pieces if it exceeds group_piece_bytes(); index: the
+	 * piece's offset.  The frame itself then follows without data, and the receiver uses the
+	 * joined pieces.  Other frames may come in between. */
 	GROUP_STATE_PIECE, /* part of the data of the next COMPACT */
 	GROUP_ITEMS_PIECE, /* part of the data of the next PROPOSE or COMMITTED */
 
@@ -170,7 +172,9 @@ enum group_verb {
 	/* From natsd-raft, about once a second while a separately founded meta group is heard.
 	 * index: its leader, or 0; term: 1 if it has streams; data: its members. */
 	GROUP_OTHER_HISTORY,
-	/* From natsd-raft, before a leader's snapshot of this `index`: that leader's log is proven to continue the one that was here. */
+	/* From natsd-raft, just before it delivers a leader's snapshot at `index`: the snapshot is
+	 * proven to stem from a continuation of this server's log, not from a log that diverged or
+	 * was started anew. */
 	GROUP_CONTINUED,
 	/*
 	 * From natsd-raft, with each GROUP_CONTACTS and whenever a limit falls.  data: for each
@@ -209,7 +213,9 @@ bool group_item_next(struct rd *, unsigned *type, struct str *bytes);
 /* ---- OPEN ---- */
 
 enum group_option {
-	GROUP_MANAGED = 1,   /* members are added only by ADD_PEER: all but the meta group */
+	/* A server becomes a member only by GROUP_ADD_PEER, not just by answering the leader.  Set
+	 * for every group except the meta group. */
+	GROUP_MANAGED = 1,
 	GROUP_VOLATILE = 2,  /* log and snapshot are in memory, and survive only restart-raft */
 	GROUP_NEW = 4,	     /* the stream or consumer is new: an empty log has lost nothing */
 	GROUP_PREFERRED = 8, /* this server campaigns at once if the group never had a term */
@@ -217,8 +223,9 @@ enum group_option {
 	GROUP_OBSERVER = 32,
 	/* This server replaces a member, so the group has a log and must not be founded anew. */
 	GROUP_SUCCESSOR = 64,
-	/* The store may be another server's: a stored log that does not name this server is not
-	 * started. */
+	/* The store directory may be another server's.  If it has a log in which this server is
+	 * neither a member nor a removed one, the group is not started, and the reply is
+	 * GROUP_FOREIGN. */
 	GROUP_UNPROVEN = 128,
 };
 
@@ -227,7 +234,7 @@ struct group_open {
 	struct str account;	  /* the stream's or consumer's account, for /raftz */
 	uint32_t traffic_account; /* the account in which the Raft messages travel */
 	uint32_t options;
-	uint32_t size;	  /* expected members, at least as many as there are peers */
+	uint32_t size;	  /* expected number of members; at least the number of ids in `peers` */
 	struct str peers; /* the members' ids, PEER_ID_BYTES each, including this server's */
 };
 
@@ -254,7 +261,9 @@ enum group_state { /* bits */
 	GROUP_LACKS_MEMORY = 1024,
 	/* The server is shutting down, so natsd-js should answer its clients and send STEP_DOWN. */
 	GROUP_LEAVING = 2048,
-	GROUP_BLOCKED = 4096, /* this server is elected but cannot serve, for the reason below */
+	/* This server is elected but cannot serve: no majority has disk space for entries that may
+	 * have been acknowledged. */
+	GROUP_BLOCKED = 4096,
 };
 #define GROUP_BLOCKED_TEXT "no majority has disk space for data that may have been acknowledged; " \
 	"start the absent servers, or free space on the full ones, for example by deleting a stream"
@@ -288,8 +297,9 @@ struct group_status {
 	struct str peers; /* all peers including this server, each encoded by group_peer_encode() */
 };
 
-/* The encoders write the fixed fields and then `peers`, to which the caller may append.  The decoders
- * borrow from `data`.  0; -1: malformed. */
+/* The functions below convert struct group_open and struct group_status to and from a frame's data.
+ * The encoders write the `peers` list last, so the caller may append more peers.  The decoders
+ * leave pointers into `data`, and return 0, or -1 if it is malformed. */
 #define GROUP_OPEN_HEAD	  16u /* bytes, not counting the group's and the account's name */
 #define GROUP_STATUS_HEAD 52u
 void group_open_encode(struct wr *, const struct group_open *);

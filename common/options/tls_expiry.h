@@ -11,7 +11,7 @@
 #include "common/base/str.h"
 
 struct tls_expiry {
-	/* The configuration block that names the file: "tls", "cluster.tls", . */
+	/* The configuration block that names the file, such as "tls" or "cluster.tls". */
 	struct str block;
 	struct str kind;  /* "certificate" or "ca" */
 	struct str file;

@@ -1,9 +1,10 @@
 /*
- * Opening, creating, removing and renaming, when the reserve holds part of a file or the file
- * system is full.
+ * Opens, creates, removes and renames files while the file system is full or the reserve holds part
+ * of a file.
  *
- * A change of names is made atomic by one commit of the reserve's table.  The real files are
- * changed afterwards, while the table overrides them.
+ * The reserve has a table of file names, which overrides those in the file system.  A change of
+ * names takes effect atomically when that table is committed; the real files are changed
+ * afterwards.
  */
 #include "config.h"
 
@@ -105,8 +106,8 @@ make_in_reserve(struct reserve *r, const struct reserve_path *path, enum held_ki
 
 /* ---- opening and making ---- */
 
-/* Returns a handle for a file that the reserve serves.  Any open file would do, since only the
- * handle's number matters. */
+/* Returns a placeholder handle for a file whose reads and writes go through the reserve.  Only a
+ * unique handle number is needed, so this just opens the reserve's own file again. */
 static int
 open_stand_in(struct reserve *r)
 {

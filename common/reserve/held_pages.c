@@ -206,9 +206,10 @@ write_held_pages(struct reserve *r, struct held_file *f, const uint8_t *from, si
 }
 
 /*
- * Returns the bytes written to the real file; 0, with the reason in errno, if they must go to the
- * reserve.  An outdated real file (HELD_WHOLE) yields 0 but is written too, so that erased data
- * does not survive in it.
+ * Writes to the real file on the underlying disk.  Returns the bytes written, -1 on error, or 0
+ * (with the reason in errno) if the data must go to the reserve instead.  The result is always 0 if
+ * the reserve holds the whole file (HELD_WHOLE).  The outdated real file is written even then, so
+ * that erased data does not survive in it.
  */
 static ssize_t
 write_real(struct reserve *r, struct held_file *f, const struct iovec *iov, int n, uint64_t at)

@@ -1,27 +1,33 @@
 /*
- * reserve - a disk that goes on writing when its file system is full, into space that it set aside before.
+ * reserve - a wrapper for a struct disk that keeps writes working on a full file system, by
+ * diverting them into a preallocated file.
  *
- * Space that a file frees may go to another program at once, or on ext4 to root.  So the reserve is never handed back to
- * make room.  It is one file, and is written in place:
+ * Deleting that file to make room would not work: the freed space may go to another program at
+ * once, or on ext4 to root.  So the file is overwritten in place.  It has two states:
  *
- *	unused	The file is called `reserve`.  Every call passes through to the disk below, and the file may be deleted.
- *	in use	A write, a creation or a new folder has failed for lack of space.  The file is now called `overflow`, and holds
- *		the pages that found no room, with a table of the files that they belong to.  Readers see whole files.
+ *	unused	The file is called `reserve`, and may be deleted.  Every call passes through to
+ *		the underlying disk.
+ *	in use	A write, or the creation of a file or folder, has failed for lack of space.  The
+ *		file is now called `overflow`, and holds the pages that found no room, with a
+ *		table of the files that they belong to.  Readers see whole files.
  *
- * The reserve gets its pages back in two ways.  reserve_drain() moves them to their files when the file system has room.  And a file
- * that is removed or replaced is overwritten with one that has pages in the reserve, and takes its name.  So replacing a file by a
- * smaller one leaves the reserve as it was, and only the difference goes back to the file system.
+ * Pages leave the reserve in two ways.  reserve_drain() moves them to their files when the file
+ * system has room.  Also, the space of a removed or replaced file A is reused for a file B that has
+ * pages in the reserve and is no larger: A is overwritten with B's content, and renamed to B.  So
+ * replacing a file by a smaller one takes no lasting space in the reserve, and only the difference
+ * in size goes back to the file system.
  *
  * disk.h's rules on durability hold in both states.  The first sync after writes that needed new
  * pages costs two extra syncs.  disk_allocate() never takes from the reserve.  disk_space() does
  * not count the reserve, and reports 0 while the reserve is in use.  A folder cannot be renamed
- * while the reserve holds a part of it.
- * natsd-js/store/FORMAT, section 12, gives the layout.
+ * while the reserve holds a part of it.  natsd-js/store/FORMAT, section 12, gives the layout.
  *
- * A copy-on-write file system needs space even to overwrite a file.  There the unused end of the reserve is given back.
+ * A copy-on-write file system needs space even to overwrite a file, so there the unused end of the
+ * reserve is freed.
  *
- * Any thread.  Reads never wait for a sync.  While the reserve is in use, changes of names and
- * writes to the files that it has held run one at a time.
+ * Any thread may use the disk.  Reads never wait for a sync.  While the reserve is in use, two
+ * kinds of call run one at a time: changes of names, and writes to files that have had data in the
+ * reserve.
  */
 #ifndef NATSD_COMMON_RESERVE_RESERVE_H
 #define NATSD_COMMON_RESERVE_RESERVE_H
@@ -56,11 +62,15 @@ struct reserve_status {
 };
 
 /*
- * reserve_new - wraps `below`, which the caller frees after the result.  NULL: no memory.
+ * reserve_new - returns a disk that adds a reserve to `below`.  The caller frees the new disk
+ * first, then `below`.  NULL: no memory.
+ *
  * reserve_open - makes the reserve cover all that is opened beneath the folder `top`, which must
  * stay open.  Call it once, before other threads use the disk.  -1: the reserve is in use but
  * unreadable, so the folder's files are incomplete.
- * reserve_status - never blocks.
+ *
+ * reserve_status - returns the reserve's size and usage; never blocks.
+ *
  * reserve_size_for - the file size at which an unused reserve offers `free_bytes`.
  */
 struct disk *reserve_new(struct disk *below);

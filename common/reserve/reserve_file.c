@@ -142,7 +142,8 @@ resize_open_file(struct reserve *r, int handle, uint64_t bytes)
 	return (reached == size && size < bytes ? fail_with(error) : 0);
 }
 
-/* New names are synced: after a power cut, a full disk would have no room to make them again. */
+/* Resizes the reserve file, and creates it if it is missing.  A new file's directory is synced: if
+ * a power cut lost the file, a full disk would have no room to create it again. */
 static int
 resize(struct reserve *r, uint64_t bytes)
 {
@@ -160,7 +161,8 @@ resize(struct reserve *r, uint64_t bytes)
 	return (result == 0 && is_new ? disk_sync(r->below, r->top) : result);
 }
 
-/* The readers' lock is released while resizing: an unused reserve holds nothing that they read. */
+/* Resizes the reserve file, unless it is in use.  r->view, the mutex that reads take, is released
+ * meanwhile so that they do not wait.  That is safe because an unused reserve holds no data. */
 int
 reserve_resize(struct disk *disk, uint64_t bytes, struct err *err)
 {

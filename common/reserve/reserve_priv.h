@@ -43,8 +43,12 @@ struct held_file {
 	int real; /* handle of the real file while users > 0; -1: not opened, or none exists */
 
 	enum held_kind kind;
-	bool is_folder;	 /* unlike HELD_FOLDER, stays set once the real folder exists */
-	uint64_t size;	 /* in bytes; with HELD_PAGES, the real file may be longer */
+	/* The path is a folder.  `kind` does not always tell, since it is HELD_FOLDER only until
+	 * the folder exists on the underlying disk. */
+	bool is_folder;
+	/* In bytes; if only some pages are in the reserve (HELD_PAGES), the file on the underlying
+	 * disk may be longer. */
+	uint64_t size;
 	uint32_t *slots; /* by page of the file: the page of the reserve that has it; 0: none */
 	uint32_t slots_room, pages;
 	bool is_unsynced;
@@ -60,8 +64,12 @@ struct reserve_handle {
 	struct held_file *file; /* NULL: `number` is a plain handle of the underlying disk */
 };
 
-enum slot_state { SLOT_FREE, SLOT_FRESH /* in use, but in no durable table yet */, SLOT_TAKEN,
-	SLOT_RELEASED /* free once a table without it is durable */ };
+enum slot_state { /* the state of one page of the reserve file */
+	SLOT_FREE,     /* available for new data */
+	SLOT_FRESH,    /* in use, but in no durable table yet */
+	SLOT_TAKEN,    /* in use, and a table on disk may refer to it */
+	SLOT_RELEASED, /* no longer in use; free once a table without it is durable */
+};
 
 struct reserve {
 	struct disk disk;
@@ -89,8 +97,9 @@ struct reserve {
 	bool is_table_outdated;
 	/* The reserve's table has changes that the next sync of any file must make durable. */
 	_Atomic bool owes_commit;
-	/* The file options.guard has been replaced on disk, so programs that do not know the
-	 * reserve refuse the store. */
+	/* The store's file named by options.guard has been made invalid on purpose.  A program
+	 * without support for the reserve then refuses the store, instead of reading incomplete
+	 * files. */
 	bool is_guarded;
 };
 
@@ -138,12 +147,19 @@ int sync_below(struct reserve *, int handle);
 
 /* held_files.c: tracks files and open handles.  These functions lock `names` themselves. */
 /*
- * The caller needs no lock for these.
+ * These track the open file and folder handles.  The caller needs no lock.
+ *
  * handle_path - the path of `name` in an open folder.  false: the reserve does not cover it.
- * handle_add - registers an open handle.  Returns 1 if *renewals, where given, differs from the
- * reserve's counter; the caller must then open the file again.
- * handle_file - the handle's held file, valid until the handle is closed, or NULL.
+ *
+ * handle_add - registers an open handle.  `renewals`, unless NULL, is the reserve's count of
+ * replaced and removed files as read before the open.  If the count has changed, returns 1, and the
+ * caller must open the file again.
+ *
+ * handle_file - the reserve's state for the handle's file, valid until the handle is closed, or
+ * NULL.
+ *
  * handle_forget - unregisters a handle that is about to be closed.
+ *
  * handles_move - updates the handles' paths after a rename, or with `to` NULL before a removal.
  * Returns whether any handle was affected.
  */
@@ -198,14 +214,23 @@ int held_real(struct reserve *, struct held_file *);
 /* table.c */
 /*
  * The table records which pages of the reserve belong to which file.
+ *
  * table_bytes_for - the room for one copy of the table in a reserve of that size.
+ *
  * table_begin - writes an empty table into a reserve that is about to be used.
+ *
  * table_load - reads the held files and their pages.  -1 with EILSEQ: the table is damaged.
+ *
  * table_room - how many more pages the table can list.  Unless 0, one more file fits too.
+ *
  * table_commit - makes a changed table and its pages durable, and frees the released pages.  May be
  * repeated after a failure.
- * table_commit_soon - commits with the next sync of any file; at once with keeps_unsynced.
+ *
+ * table_commit_soon - has the next sync of any file commit the table.  Commits at once if unsynced
+ * writes must survive a killed process (the option keeps_unsynced).
+ *
  * table_drop - durably removes the files from the table.  After a failure they are unchanged.
+ *
  * pages_sync - syncs the reserve file.
  */
 uint32_t table_bytes_for(uint64_t reserve_bytes);
@@ -242,11 +267,14 @@ int names_rename(struct reserve *, const struct reserve_path *from, const struct
 
 /* drain.c */
 /*
- * drain_one - moves the file's pages from the reserve to the real file.
+ * drain_one - moves the file's pages from the reserve to the real file on the underlying disk.
+ *
  * drain_target - of the files no larger than `bytes`, the one with most pages in the reserve; NULL
  * if there is none.
- * drain_removed - removes the real file of a HELD_REMOVED.  With `may_reuse`, its disk space goes
- * to the drain_target() instead.
+ *
+ * drain_removed - deletes the real file of a file that the reserve has marked as removed.  With
+ * `may_reuse`, it first tries to reuse the disk space instead, by overwriting that real file with
+ * the drain_target() and renaming it.
  */
 int drain_one(struct reserve *, struct held_file *);
 struct held_file *drain_target(struct reserve *, uint64_t bytes);
@@ -254,11 +282,15 @@ int drain_removed(struct reserve *, struct held_file *, bool may_reuse);
 
 /* reserve_file.c */
 /*
- * reserve_begin_use - call before adding a file to the table.  -1 with ENOSPC: there is no reserve,
- * or its table is full.
- * reserve_end_use - makes the reserve unused.  -1 with EBUSY: it holds more than options.guard.
+ * reserve_begin_use - marks the reserve as in use, and checks that its table of files has room for
+ * another.  Call it before adding one.  -1 with ENOSPC: there is no reserve, or the table is full.
+ *
+ * reserve_end_use - marks the reserve as unused.  -1 with EBUSY: it still holds a file other than
+ * options.guard, the file that keeps programs unaware of the reserve out of the store.
+ *
  * reserve_give_back - call after a failed write to the reserve file.  If space was lacking, it
  * returns the file's unused end to the file system.  Preserves errno.
+ *
  * reserve_update_status - updates the numbers that reserve_status() returns.
  */
 int reserve_begin_use(struct reserve *);

@@ -152,7 +152,7 @@ permits_names(struct search *s, int depth)
 	int critical, error = X509_V_OK;
 	NAME_CONSTRAINTS *names = X509_get_ext_d2i(issuer, NID_name_constraints, &critical, NULL);
 
-	if (names == NULL) /* -1: there is no such extension */
+	if (names == NULL) /* `critical` is -1 if the extension is absent, rather than invalid */
 		return (critical == -1 || fail(s, X509_V_ERR_INVALID_EXTENSION));
 	for (int i = 0; i < depth && error == X509_V_OK; i++)
 		error = NAME_CONSTRAINTS_check(sk_X509_value(s->path, i), names);

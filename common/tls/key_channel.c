@@ -65,8 +65,8 @@ key_channel_add(int fd)
 	return (0);
 }
 
-/* Request numbers come from the clock, so that a late reply to an earlier front on this socket
- * cannot match. */
+/* Sends a request for a private key operation to the keeper.  Its number is taken from the clock,
+ * so that a late reply to an earlier front on this socket cannot match it. */
 static int
 send_request(int fd, struct key_op *op)
 {
