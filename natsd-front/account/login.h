@@ -62,7 +62,8 @@ struct login_terms {
 /* login_new - parses a user JWT and verifies its signature, which is slow.  NULL: failed, see the
  * err. */
 struct login *login_new(struct str token, struct err *);
-/* login_presume - like login_new, but the caller must verify the signature later. */
+/* login_presume - parses a user JWT without verifying its signature, which the caller must do
+ * later.  Returns NULL on error. */
 struct login *login_presume(struct str token, struct err *);
 void login_free(struct login *); /* NULL is fine */
 

@@ -7,10 +7,13 @@
 
 #include <sys/socket.h>
 
-#define RESERVE_MONITOR 8u /* left by the monitoring port, which so works when clients are refused */
+/* Descriptors that must stay free when the monitoring port accepts a connection.  Clients must
+ * leave more, so monitoring still works when they are refused. */
+#define RESERVE_MONITOR 8u
 #define RESERVE_CLIENTS(workers) (RESERVE_MONITOR + 4u + 2u * (workers))
 
-/* reserve_accept - a non-blocking accept(2) that fails with EMFILE `spare` descriptors early. */
+/* reserve_accept - like accept(2), but returns a non-blocking socket, and fails with EMFILE rather
+ * than use one of the last `spare` descriptors below RLIMIT_NOFILE. */
 int reserve_accept(int listener, struct sockaddr *, socklen_t *, unsigned spare);
 
 #endif

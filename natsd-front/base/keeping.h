@@ -16,14 +16,17 @@ enum keeping {
 	UNKEPT_NO_CERTIFICATE,
 	UNKEPT_PIN,
 	UNKEPT_AUTHORITY,
-	/* the login would be refused now; only the reasons before this one can be about TLS */
+	/* The connection's login would be refused now.  The order matters: a restored connection is
+	 * closed as an authentication failure for this and the following values, and as a TLS
+	 * failure for earlier ones. */
 	UNKEPT_LOGIN,
 	UNKEPT_LEAF_PERMISSIONS,
 	UNKEPT_LEAF_SETTINGS,
 	KEEPINGS
 };
 
-/* keeping_text - a phrase for the operator, such as "removed authority".  Static. */
+/* keeping_text - returns a static phrase that tells the operator why a connection cannot be kept in
+ * a hand-over. */
 const char *keeping_text(enum keeping);
 
 #endif

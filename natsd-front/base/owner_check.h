@@ -33,7 +33,13 @@ void owner_note_turn(unsigned worker);
 void owner_note_thread(int change);
 void owner_note_lock(int change);
 
-/* Conditions for OWNED(): this thread runs that worker now; it holds the links' lock. */
+/*
+ * Conditions for the access checks of OWNED().
+ *
+ * owner_is - whether the calling thread is now running that worker.
+ *
+ * owner_has_lock - whether the calling thread holds links_lock().
+ */
 bool owner_is(unsigned worker);
 bool owner_has_lock(void);
 

@@ -20,7 +20,9 @@ struct connect_job {
 	struct secret token, nonce;
 	uint8_t sig[NKEY_SIG_BYTES];
 	bool has_sig;
-	/* Only auth_jwt_verify() sets the members below. */
+	/* Only for auth_jwt_verify(), which checks the signatures of a client that is already
+	 * admitted: whether the client must have signed the nonce, and the callback for the
+	 * result. */
 	bool needs_sig;
 	void (*audited)(struct worker *, struct handle, bool passed);
 };
@@ -109,7 +111,7 @@ set_expiry(struct conn *c)
 	int64_t now_ns = wall_now().ns, at = sooner(jwt_now() + LOOK_AGAIN_S, c->jwt->login->expires);
 
 	if (c->jwt->job != NULL || c->state == CONN_CLOSING || (c->flags & CONN_SUBS_OVER) != 0)
-		return; /* in these cases c->due_at is in use for another deadline */
+		return; /* c->due_at already holds the deadline for the login or for closing */
 	if (account != NULL)
 		at = sooner(at, account->jwt.expires);
 	c->due_at = mono_add_ns(mono_now(), at * NS_PER_S > now_ns ? at * NS_PER_S - now_ns : 0);

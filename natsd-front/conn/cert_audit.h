@@ -17,7 +17,8 @@ struct worker;
 /* cert_audit_is_needed - the peer has a certificate, and the options say to verify it. */
 bool cert_audit_is_needed(const struct conn *);
 
-/* cert_audit_start - done() is called on the worker, also if the connection has gone.  False: no memory. */
+/* cert_audit_start - starts verifying the peer's certificate again, in the background.  done() gets
+ * the result on the connection's worker, even if the connection has gone.  False: no memory. */
 bool cert_audit_start(const struct conn *, void (*done)(struct worker *, struct handle conn, bool passed));
 
 #endif

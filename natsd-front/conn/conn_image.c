@@ -27,10 +27,10 @@ conn_is_link(const struct conn *c)
 }
 
 /*
- * Whether this is a link whose handshake is complete.  That its regular PINGs have begun does not
- * prove it.  A link may have been marked for closing (CONN_RETIRING) during its WebSocket upgrade.
- * And a gateway pings while its password is still being checked (CONN_PENDING); the next front
- * would take that password as verified.
+ * Whether this is a link whose handshake is complete: its regular PINGs have begun, and neither of
+ * two flags is set.  CONN_RETIRING excludes a link that was marked for closing during its WebSocket
+ * upgrade.  CONN_PENDING excludes a gateway that already pings while its password is being checked;
+ * after a hand-over, the next front would take that password as verified.
  */
 bool
 conn_is_established_link(const struct conn *c)
@@ -184,7 +184,8 @@ conn_pack_input(const struct conn *c, struct image_out *out)
 
 /* ---- unpacking ---- */
 
-/* Leaves *family and `address` unchanged unless `from` is an IPv4 or IPv6 address. */
+/* Copies a binary IPv4 or IPv6 address, and sets *family by its length.  Does nothing if `from` has
+ * another length. */
 static void
 take_address(struct str from, uint8_t *family, uint8_t address[IPV6_BYTES])
 {

@@ -346,7 +346,8 @@ next_bytes(const struct conn *c)
 	return (c->out.pending < most ? c->out.pending : most);
 }
 
-/* Moves the front of c->out into room->frames. */
+/* Takes up to BATCH_BYTES from the start of c->out, and appends them to room->frames as WebSocket
+ * frames.  Returns 0 or -1. */
 static int
 frame_copy(struct conn *c, struct conn_ws_room *room, bool compress)
 {

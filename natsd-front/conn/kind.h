@@ -38,8 +38,10 @@ struct conn_kind {
 	const struct parser_ops *ops; /* parser callbacks; their context is the struct conn */
 
 	/*
-	 * A protocol other than NATS parses for itself, like parser_feed(), and sets conn->wants.
-	 * It gets no -ERR lines, and needs no ops, write_no_responders, drop_sub or confirmed.
+	 * The input parser of a protocol other than NATS, called in place of parser_feed(); NULL
+	 * for NATS.  It sets conn->wants to the full size of an incomplete packet, if known.  Such
+	 * a connection is sent no -ERR lines, and its kind needs no ops, write_no_responders,
+	 * drop_sub or confirmed.
 	 */
 	size_t (*feed)(struct conn *, const uint8_t *, size_t n, enum parser_end *);
 
@@ -48,7 +50,7 @@ struct conn_kind {
 	void (*refuse)(struct conn *);	      /* there are too many connections: say so, close */
 	void (*opened)(struct conn *);	      /* PROXY header and TLS handshake are done */
 	void (*authenticated)(struct conn *); /* it has logged in; also called after a reload */
-	/* its login has passed after a wait, such as for a password hash check */
+	/* called when a login succeeds that had to wait, for example for a password hash check */
 	void (*connected)(struct conn *);
 
 	/* Delivery.  write_msg returns the size of the body as written, WRITE_LATER, or -1. */

@@ -40,8 +40,9 @@ login_audit_free(struct audit *a)
 	free(a);
 }
 
-/* Whether the login rests on a bcrypt hash or an nkey signature.  no_auth_user does not: anybody
- * may log in as that user, and its stored hash then stands in for the password. */
+/* Whether the client had to prove a secret to log in: a password checked by bcrypt, or an nkey
+ * signature.  False for no_auth_user even if it has a bcrypt hash, since anybody may log in as that
+ * user. */
 static bool
 has_secret(const struct conn *c, struct auth_decision *d)
 {

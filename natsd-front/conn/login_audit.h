@@ -1,9 +1,11 @@
 /*
- * login_audit - repeats the slow proofs of inherited logins while their connections are served: bcrypt hashes,
- * signatures and client certificates.  A connection that fails is closed.
+ * login_audit - after a hand-over, repeats the slow checks of logins while their connections are
+ * already served: bcrypt hashes, signatures and client certificates.  A connection that fails is
+ * closed.
  *
- * Each worker has one proof at a helper at a time.  The order is random, so that an image cannot place a forged
- * login last.  Equal passwords for one hash are checked once.  Only the worker comes here.
+ * Each worker has a helper thread run one check at a time.  The order is random, so that a
+ * compromised old front cannot have a forged login checked last.  Equal passwords for one hash are
+ * checked once.  Call these functions only on the connection's worker.
  */
 #ifndef FRONT_CONN_LOGIN_AUDIT_H
 #define FRONT_CONN_LOGIN_AUDIT_H
@@ -12,12 +14,20 @@ struct audit;
 struct conn;
 struct worker;
 
-/* login_audit_add - notes the proofs that this login has been spared, if any.  login_audit_add_certificate - the same for its TLS,
- * whatever the state of its login.  0; -1: no memory. */
+/*
+ * login_audit_add - queues the password or signature checks, if any, that were skipped when the
+ * connection was handed over.
+ *
+ * login_audit_add_certificate - queues the check of its TLS certificate, whatever the state of its
+ * login.
+ *
+ * Both return 0, or -1 without memory.
+ */
 int login_audit_add(struct conn *);
 int login_audit_add_certificate(struct conn *);
 
-/* login_audit_conn - the connection whose proof is at a helper; NULL: it has ended. */
+/* login_audit_conn - the connection whose password, signature or certificate a helper thread is
+ * checking; NULL if that connection has ended. */
 struct conn *login_audit_conn(const struct worker *);
 
 void login_audit_begin(struct worker *);

@@ -37,9 +37,9 @@ struct server_link MEMBERS(
 	/* the handle by which any worker addresses a message to this link */
 	KEPT(struct outlet id, link.outlet_slot)
 	/*
-	 * Subscriptions that come from routes and gateways are counted in this server's interest
-	 * only if something needs them.  This mask has the INTEREST_BIT() of each source for which
-	 * this link's subscriptions are counted.
+	 * The kinds of subscription (a mask of INTEREST_BITs) that this link passes to
+	 * interest_add().  To save work, subscriptions from routes and gateways are passed only
+	 * once some part of the server has asked to observe that kind.
 	 */
 	DERIVED(unsigned reported)
 	/* running checks of the other server's password hash; a reload starts another */

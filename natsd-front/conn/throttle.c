@@ -191,9 +191,10 @@ check_peer(struct conn *c)
 }
 
 /*
- * Takes a write error, and returns true if a rate limit has ever held this connection back.  The
- * connection's timer then handles the error: the write may be part of a delivery, during which no
- * subscription may be removed.
+ * Called when a write finds that the peer has closed.  If a rate limit has ever held this
+ * connection back, input may still be unread, so this returns true and the caller must not close
+ * the connection.  Its timer handles the peer's close instead, since the write may be part of a
+ * delivery, during which no subscription may be removed.
  */
 bool
 throttle_write_failed(struct conn *c)
@@ -356,8 +357,9 @@ throttle_pack(const struct conn *c, struct image_out *out)
 		    .peer_has_closed = t->write_failed || (c->flags & CONN_LEFTOVER) != 0 });
 }
 
-/* Restores the rate limit state after a hand-over.  If the peer had closed, write_failed makes the
- * timer notice that again, so that only the remaining input is read. */
+/* Restores the rate limit state after a hand-over.  If the peer had closed its socket, that is
+ * recorded as a failed write.  The connection's timer then switches it to only reading its
+ * remaining input. */
 void
 throttle_unpack(struct conn *c, const struct image_throttle *r)
 {

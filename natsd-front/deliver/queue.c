@@ -15,7 +15,8 @@
  * ranking all members.
  */
 #define MEMBERS_PER_DRAW 4u
-/* With more members on links than this, queue_claim_of() samples them instead of ranking each. */
+/* queue_claim_of() finds the best rank among a queue group's members.  If more than this many are
+ * on the preferred kind of link, it tries a random sample before it resorts to ranking each one. */
 #define CLAIM_RANKED_MAX 16u
 
 _Static_assert(PLACE_GATEWAY < TRIE_PLACES, "a match knows each place");
@@ -187,7 +188,9 @@ offer_by_rank(struct delivery *d, const struct group *g, const struct sub *tried
 
 struct span { /* a range of indexes into a group's members; `to` is exclusive */
 	uint32_t from, to;
-	uint64_t rank; /* the best rank that a member in the range can have */
+	/* The lowest rank that a queue member in the range can have; members of lower rank are
+	 * offered a job first. */
+	uint64_t rank;
 };
 
 /*
@@ -235,9 +238,9 @@ draw_in(struct worker *w, const struct group *g, struct span s)
 }
 
 /*
- * Fast path for large groups: draws random members from best_span() until one has the span's rank,
- * which the first nearly always has.  Each such member keeps its fair share.  NULL: the caller must
- * rank all members.
+ * Picks a member of a large queue group without ranking all members by preference.  Draws at
+ * random, by weight, among the members at the preferred location (best_span()), until one has the
+ * best rank possible there; the first nearly always has.  NULL: the caller must rank all members.
  */
 static struct sub *
 guess_member(const struct delivery *d, const struct group *g)
@@ -271,10 +274,11 @@ queue_offer(struct delivery *d, const struct trie_result *r, const struct trie_q
 }
 
 /*
- * Returns the best rank (order of preference) among the group's members in one account, and the
- * total weight of the members with that rank.  To avoid ranking every member, this assumes that all
- * members in the cluster have the best rank, and judges a large number of links by a sample.  In a
- * search after a refusal, the ranks change with each round, so all members count alike.
+ * Returns the best rank (order of preference) among the queue group's members in one account, and
+ * the total weight of the members with that rank.  To avoid ranking every member, this assumes that
+ * all members in our cluster have the best rank, and only samples the members behind other links if
+ * they are many.  If the job was refused and another member is being sought (d->search), the order
+ * of preference changes as that search widens, so all members get the same rank and weight.
  */
 struct queue_claim
 queue_claim_of(const struct delivery *d, const struct trie_result *r, const struct trie_queue *q)

@@ -35,7 +35,8 @@ struct search {
 	bool passed_on; /* another worker continues the search, so the outcome is unknown here */
 };
 
-/* The lower its rank, the sooner a member is tried.  A rank is a tier, and an order within it. */
+/* Classes of queue group members, in the order in which they are tried.  A member's rank combines
+ * its class with its order within the class; the lowest rank goes first. */
 enum tier {
 	TIER_FAR,
 	TIER_CLUSTER,
@@ -44,7 +45,9 @@ enum tier {
 	TIER_GATEWAY,
 	TIER_HELD,
 	TIER_DENYING,
-	TIER_COPY, /* a server whose plain subscribers would get the message a second time */
+	/* A member on a server that also has ordinary subscribers to the subject.  Sending the job
+	 * there would deliver the message to those a second time. */
+	TIER_COPY,
 	TIER_BACK,
 };
 #define RANK(tier, order) ((uint64_t)(tier) << 56 | ((uint64_t)(order) & (UINT64_MAX >> 8)))
@@ -56,7 +59,11 @@ enum tier {
  */
 enum place { PLACE_LOCAL, PLACE_ROUTE, PLACE_LEAF, PLACE_ROUTED_LEAF, PLACE_GATEWAY };
 
-enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* queued for another worker */ };
+enum offer {
+	OFFER_REFUSED, /* the member did not take the job */
+	OFFER_TAKEN,   /* the member took the job */
+	OFFER_AWAY     /* the job is queued for another worker */
+};
 
 /*
  * queue_needs_member - whether this delivery must choose a member of the queue group `name`.  False:
@@ -65,9 +72,11 @@ enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* queued for another worker
 bool queue_needs_member(const struct delivery *, struct str name);
 
 /*
- * queue_choose - gives the job to one member.  `offer` calls queue_offer() for each account in which the group has members,
- *	until one does not refuse.
- * queue_choose_in - the same for a group that spans no import.
+ * queue_choose - gives the job to one member of the queue group `name`.  Through imports, the group
+ * may have members in several accounts; the callback `offer` must call queue_offer() for each such
+ * account, until one does not refuse.
+ *
+ * queue_choose_in - gives the job to one member of a group that lies in a single account.
  */
 enum offer queue_choose(struct delivery *, struct str name, enum offer (*offer)(struct delivery *, const void *),
     const void *ctx);
@@ -111,8 +120,16 @@ bool queue_search_unoffered(struct worker *, struct account *, const struct msg 
 uint64_t remote_rank(const struct delivery *, const struct sub *);
 
 /*
- * remote_tier, remote_place - a member's rank and enum place, judged by its kind of link alone.
- * remote_is_on_path - whether the forwarding rules let the message go to that link.
+ * These concern a queue group member that is reached over a link.
+ *
+ * remote_tier - its rank when a member is chosen (lowest first), by the kind of link and a
+ * gateway's round-trip time.
+ *
+ * remote_place - where it is sorted among the group's members in a match result, by the kind of
+ * link.
+ *
+ * remote_is_on_path - whether the forwarding rules let the message go to its link.
+ *
  * remote_is_permitted - whether the link's permissions allow the message.
  */
 uint64_t remote_tier(const struct sub *);

@@ -12,8 +12,8 @@
 /* Longest pause of a publisher for each WORKER_READ_BYTES that it sends to a slow receiver. */
 #define READ_NS (10 * NS_PER_MS)
 /*
- * How long after a link's pause (link/pause.h) it may still hold publishers, while their backlog
- * drains.
+ * While a link is paused for a hand-over (link/pause.h), publishers that fill its output are
+ * stalled.  They may still be stalled for this long after the pause, while the backlog drains.
  */
 #define CATCH_UP_NS (10 * NS_PER_S)
 #define NOTABLE_NS (5 * NS_PER_MS) /* a stall that is worth a line in the log */
@@ -131,8 +131,8 @@ pause_unless_released(struct worker *w, struct hold *h)
 /*
  * Counts a client's bytes as in transit to worker `to`, and pauses the client if there are too many
  * or a receiver there is nearly full.  on_their_way (bytes in transit) must be accessed before
- * near_gate (nearly full receivers).  The receiving worker sets near_gate before it subtracts the
- * bytes, so one of the two checks sees them.
+ * near_gate (nearly full receivers).  The receiving worker updates them in the opposite order, so
+ * bytes that have just filled a receiver show in at least one of the two.
  */
 void
 stall_count_out(const struct delivery *d, unsigned to, struct local_msg *head)

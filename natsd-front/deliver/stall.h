@@ -29,8 +29,8 @@
 #define STALL_COUNT_BYTES 16384u
 
 /*
- * stall_publisher - holds back the publisher, whose message has left the backlog of this
- * subscription's connection above stall_gate.
+ * stall_publisher - pauses the message's publisher.  Call it when the unsent output of the
+ * subscription's connection, with this message, exceeds stall_gate (3/4 of max_pending).
  */
 void stall_publisher(struct delivery *, struct sub *);
 
@@ -45,10 +45,16 @@ stall_note_receiver(struct worker *w, const struct sub *s)
 }
 
 /*
- * stall_count_out - call before sending a record to worker `to`, once STALL_COUNT_BYTES have
- *	accumulated.  Counts them as in transit (head->counted), and sets LOCAL_HELD if it pauses
- *	the publisher.
- * stall_count_in - the receiving worker has delivered a record whose head->counted is not 0.
+ * These limit the bytes in transit from clients to another worker, by a shared counter for each
+ * receiving worker.
+ *
+ * stall_count_out - adds the bytes sent to worker `to` since the last call to that worker's
+ * counter, and notes the amount in head->counted.  Call it before sending the record with which
+ * those bytes reach STALL_COUNT_BYTES.  If the counter is too high or a receiver is slow, it pauses
+ * the publisher and sets LOCAL_HELD in `head`.
+ *
+ * stall_count_in - on the receiving worker, once the record is delivered: subtracts a nonzero
+ * head->counted from the counter.
  */
 void stall_count_out(const struct delivery *, unsigned to, struct local_msg *head);
 void stall_count_in(struct worker *, const struct local_msg *head);

@@ -34,8 +34,9 @@ trail_of(const struct msg *m)
 }
 
 /*
- * The hash that stands for the link's server in the list of visited servers.  It differs behind a
- * stream import, since the same leaf node may have been tried in the exporting account already.
+ * The hash that stands for the link's server in a job's list of visited servers.  A job that has
+ * crossed a stream import uses another hash, so that a leaf node that was tried in the exporting
+ * account can be tried again in the importing one.
  */
 static const char *
 stop_of(const struct delivery *d, const struct server_link *to)
@@ -99,10 +100,11 @@ takes_headers(const struct sub *s)
 }
 
 /*
- * Ranks a queue member for a refused job, if the member's server cannot continue the search for a
- * taker (trail.h), as nats-server cannot.  Plain subscribers there would get the message twice.
- * That is accepted only where nats-server would have sent the job too, so that natsd loses no more
- * jobs than it does.
+ * Ranks a queue member as the next receiver of a refused job, if the member is on a server, such as
+ * a nats-server, that does not support natsd's rerouting of jobs (trail.h).  That server would also
+ * give the message to its non-queue subscribers a second time.  If it has any, the member qualifies
+ * only where nats-server would have forwarded the job too, so that natsd loses no more jobs than
+ * nats-server.
  */
 static uint64_t
 rank_without_trail(const struct delivery *d, const struct trie_result *r, const struct sub *s)
@@ -207,7 +209,8 @@ add_header(struct worker *w, struct msg *m)
 	return (msg_compose(m, w->mem.blobs, m->reply, buf_str(&w->headers), payload));
 }
 
-/* Starts the queue group list of the outgoing line, with the searched group.  NULL: no memory. */
+/* Starts the list of queue groups for the protocol line that forwards a job to another server.  Its
+ * first entry is the group for which a member is being sought.  NULL: no memory. */
 static struct buf *
 begin_words(const struct delivery *d)
 {

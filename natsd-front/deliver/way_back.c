@@ -18,9 +18,10 @@ put_text(struct buf *to, struct str text)
 }
 
 /*
- * Encodes the record of how a job returns to its sender.  `headers` and `trail` share the last
- * field: it holds `headers` if the sender gave a return token (`ticket`).  That is compatible with
- * release 1.1.0, which forwards the field and ignores it in that case.
+ * Encodes `way`, which tells how to return a job to its sender.  The last field holds way->headers
+ * if the sender gave a return token (way->ticket), and otherwise way->trail, the servers visited.
+ * Sharing the field keeps the format readable by release 1.1.0, which only forwards that field if
+ * there is a token.
  */
 int
 way_back_write(const struct way_back *way, struct buf *to)

@@ -1,15 +1,19 @@
 /*
- * way_back - how a job that nobody takes returns over the leaf connection that it came by.
+ * way_back - returns a job that no queue member takes over the leaf connection by which it came.
  *
- * A search for another queue member (trail.h) follows announced interest, under the job's present
- * subject.  That does not lead back if the sender has not announced all its members, if the subject
- * may not be sent to it, or if an import or a mapping has changed the subject.  The server at which
- * the job enters then records that connection in a struct way_back, which stays with the job on
- * routes and gateways.  The search begins anew there and keeps away from the sender's cluster.
- * When it has found nobody, the job goes to that server and back over that connection, with the
- * sender's ticket (a token that proves where the job came from, leaf/ticket.h) if it came with one.
+ * A search for another queue member (trail.h) follows announced interest in the job's present
+ * subject.  It cannot reach the server that sent the job if that server has not announced all its
+ * members, if the subject may not be sent to it, or if an import or a mapping has changed the
+ * subject.
  *
- * A ticket holds the way back that the job had before, so searches nest as the leaf connections do.
+ * In those cases the receiving server records the leaf connection in a struct way_back, which
+ * travels with the job over routes and gateways, and starts a new search that avoids the sender's
+ * cluster.  If no member is found, the job returns to the receiving server, and from there over the
+ * leaf connection to the sender.  It carries the sender's ticket (a token that proves where the job
+ * came from, leaf/ticket.h) if it came with one.
+ *
+ * If the job had reached the sender over another leaf connection, the ticket preserves that earlier
+ * struct way_back, so a job can return along a chain of leaf connections.
  */
 #ifndef FRONT_WAY_BACK_H
 #define FRONT_WAY_BACK_H
@@ -28,8 +32,8 @@
  */
 #define WAY_TICKET_MARK "$NATSD.TICKET."
 /*
- * Prefix of the fake queue group name that carries a job's return token back to the server that
- * issued it; replaces WAY_TICKET_MARK.
+ * Prefix of a fake queue group name that marks a job as returned to the server that sent it.  The
+ * token that came with the job (WAY_TICKET_MARK) follows the prefix.
  */
 #define WAY_RETURN_MARK "$NATSD.RETURN."
 #define WAY_BACK_DEPTH_MAX 8u
@@ -45,8 +49,12 @@ struct way_back {
 	 * prefix (base/reply_path.h).
 	 */
 	struct str entry;
-	struct outlet outlet; /* the leaf connection on which the job arrived at server `entry` */
-	uint8_t depth; /* number of leaf connections over which the job can be returned in turn */
+	/* The leaf connection on which the job arrived; it belongs to the server that `entry`
+	 * names. */
+	struct outlet outlet;
+	/* How many leaf connections the job has crossed and can be sent back over, hop by hop, if
+	 * no queue member takes it. */
+	uint8_t depth;
 	struct str subject;   /* as received, before any mapping */
 	/*
 	 * The queue groups that the sender listed, separated by spaces.  Only their jobs are
@@ -54,11 +62,13 @@ struct way_back {
 	 */
 	struct str groups;
 	struct str ticket;    /* the sender's token for a return (leaf/ticket.h); may be empty */
-	/* The servers that the job had visited on arrival; kept only if `ticket` is empty. */
+	/* The servers that the job had already visited when it arrived over the leaf connection.
+	 * Empty if the sender supplied a token for returning the job (`ticket`). */
 	struct str trail;
 	/*
-	 * Message headers that a link has stripped.  Kept only with a return token (`ticket`),
-	 * which authenticates them and is invalid without them.
+	 * The job's original headers, if a link has stripped them from the message.  Kept only if
+	 * there is a `ticket`, since the sender needs them to verify that token when the job is
+	 * returned.
 	 */
 	struct str headers;
 };

@@ -1,4 +1,5 @@
-/* One gateway connection as a link: its messages, its accounts, its start and its end. */
+/* Creates and ends a gateway connection, handles the messages on it, and keeps its per-account
+ * state. */
 #include "config.h"
 
 #include <stdlib.h>

@@ -32,7 +32,9 @@
 
 #define GATEWAY_URLS_MAX 32768u	 /* bytes of the addresses of one cluster */
 /*
- * Most recent subscriptions tracked per account.  Beyond that, all its requests get a reply prefix.
+ * Most subscriptions per account that are tracked as too new for other clusters to know.  A reply
+ * subject that matches one gets a prefix that routes the reply back to this server.  Above this
+ * limit, all of the account's reply subjects get the prefix for a while.
  */
 #define GATEWAY_RECENT_MAX 4096u
 

@@ -1,4 +1,5 @@
-/* CONNECT and INFO from the other end: login, registration, and news of other clusters. */
+/* Handles CONNECT and INFO on a gateway connection: checks the login, registers the connection, and
+ * learns of other clusters. */
 #include "config.h"
 
 #include "common/options/gateway_options.h"

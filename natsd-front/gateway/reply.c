@@ -13,8 +13,9 @@ struct recent_account {
 	struct filter_tree tree;
 	uint32_t count;
 	/*
-	 * A subscription could not be tracked, so all of the account's count as recent until this
-	 * time.
+	 * Until this time, all reply subjects of the account get the gateway reply prefix, as if
+	 * their subscriptions were too new for other clusters to know.  Set when a new subscription
+	 * cannot be added to `tree`.
 	 */
 	struct mono overflow_until;
 };

@@ -76,8 +76,8 @@ struct image_in {
 	uint64_t size, offset; /* bytes in the image; bytes read from `fd` so far */
 	struct buf window;
 	size_t used;		   /* bytes of `window` that are already parsed */
-	/* to check the order of records: the last top-level one, and the last that belonged to
-	 * it */
+	/* For checking the order of records: the types of the last top-level record, and of the
+	 * last record nested under it. */
 	enum image_type last, part;
 };
 

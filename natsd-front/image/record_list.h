@@ -93,7 +93,8 @@ RECORD(tls,
 	/* is_first: the TLS handshake came before INFO.  peer_has_ended: close_notify was read. */
 	FIELD(bool, is_first) FIELD(bool, peer_has_ended)
 	FIELD(struct str, unsent) /* already encrypted; it is sent before the OUTPUT records */
-	FIELD(uint64_t, unsent_plain) /* bytes of plaintext that `unsent` was made from */
+	/* Plaintext size of the output that is encrypted but not yet sent. */
+	FIELD(uint64_t, unsent_plain)
 	SINCE(4, uint64_t, key_wear)
 )
 
@@ -188,8 +189,9 @@ RECORD(s2,
 	 * before compression. */
 	FIELD(uint64_t, packed) FIELD(uint64_t, stands_for)
 	FIELD(bool, has_begun) /* the input's stream identifier was read */
-	/* decompressed and still compressed input; in this order, it follows the bytes in the INPUT
-	 * and WS_INPUT records */
+	/* Input that is not parsed yet: `decoded` is already decompressed, and `undecoded` is not.
+	 * The bytes of the INPUT and WS_INPUT records come first, then `decoded`, then
+	 * `undecoded`. */
 	FIELD(struct str, decoded) FIELD(struct str, undecoded)
 )
 
@@ -296,8 +298,8 @@ RECORD(leaf, /* a leaf connection; see struct leaf */
 	FIELD(struct str, redeemed)
 )
 
-/* Texts that are needed to restore a queue message that a leaf node returns (leaf/ticket.h); see
- * struct notes.  Since version 4. */
+/* Data that this server keeps about the jobs sent on a leaf connection, to restore a job that the
+ * other server returns undelivered (struct notes).  Since image version 4. */
 RECORD(ticket_notes,
 	FIELD(uint64_t, first)
 	FIELD(struct str, bytes)

@@ -39,13 +39,16 @@ struct leg {
 	struct blob *subject, *rest;
 };
 
-/* Work that waits in worker->crossings, which is a stack: an import, or a queue group. */
+/* A pending step in delivering a message across accounts: an import to follow, or a queue group to
+ * deliver to.  The steps wait on the stack worker->crossings. */
 struct step {
 	/* The import to follow.  For a queue group, the stream import that leads to it, or NULL. */
 	const struct import *import;
 	struct str queue;
 	struct queue_claim claim;
-	uint32_t place; /* the group's index in its match result; a hint, as subscriptions change */
+	/* The queue group's index among the groups that matched the subject.  Only a hint, since
+	 * subscriptions may have changed since the match. */
+	uint32_t place;
 };
 
 static bool follow(struct delivery *, const struct trie_result *, const struct hop *);
@@ -276,8 +279,10 @@ struct namesakes {
 };
 
 /*
- * Offers the job to one of the same-named queue groups of several accounts, which are sorted by
- * rank.  Every member of the best rank has the same chance, whichever its account.
+ * Delivers a job once to a queue group that has members in several accounts.  The accounts are
+ * sorted by the priority (rank) of their best members.  One of the best is drawn at random,
+ * weighted so that each such member has the same chance.  If it refuses the job, the other accounts
+ * are tried in order.
  */
 static enum offer
 to_one_of(struct delivery *d, const void *ctx)
@@ -426,8 +431,9 @@ is_disguised_request(const struct delivery *from, const struct hop *hop, struct 
 	if (str_starts(msg_to(sent), STR("_R_.")))
 		return (true);
 	/*
-	 * If the client may not publish to the subject, allow_responses has let it through as a
-	 * reply.
+	 * If the client may not publish to this subject, only allow_responses can have let the
+	 * message through.  The subject is then a reply subject, chosen by the requester and not by
+	 * this client.
 	 */
 	if (c != NULL)
 		return (c->permit != NULL && !permit_publish(c->permit, sent->subject));
@@ -466,7 +472,9 @@ describe_requester(struct hop *hop, const struct delivery *from, const struct im
 	r->server |= im->config->share || im->to->account->id == ACCOUNT_SYSTEM;
 }
 
-/* The headers of a request, in the worker's scratch.  Empty: no memory. */
+/* Returns the headers for a request that crosses a service import: the message's own, with
+ * Nats-Request-Info set, and Nats-Trace-Dest too unless `trace_dest` is empty.  The result is in a
+ * scratch buffer of the worker; empty: no memory. */
 static struct str
 request_headers(struct worker *w, const struct msg *m, const struct hop *hop, struct str trace_dest)
 {
@@ -484,9 +492,10 @@ request_headers(struct worker *w, const struct msg *m, const struct hop *hop, st
 }
 
 /*
- * The Nats-Trace-Dest header for a request that enters the exporter's account.  Other servers
- * publish their trace events in that account, so the destination becomes a reply subject that leads
- * back.  Empty: the header stays as it is.
+ * Returns the new Nats-Trace-Dest header for a request that crosses a service import; empty: the
+ * header stays as it is.  Other servers will publish their trace events in the exporter's account,
+ * so the destination is replaced by a reply subject there, which forwards the events to the
+ * original destination and account.
  */
 static struct str
 trace_dest_beyond(const struct delivery *from, const struct leg *l, struct reply *back)

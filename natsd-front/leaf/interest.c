@@ -140,9 +140,9 @@ static uint64_t
 visible_weight(struct leaf *l, const struct interest_key *key, const struct interest_counts *counts)
 {
 	/*
-	 * STR_NONE keeps the loop detection subject ($LDS) of one upstream server from being
-	 * announced to another here.  In a loop, that would close an older connection instead of
-	 * this new one.
+	 * Pass no subject, so that loop detection subjects ($LDS) get no special treatment: those
+	 * of one upstream server are then not announced to another when it connects.  If there is a
+	 * loop, announcing them would close an older connection instead of this new one.
 	 */
 	unsigned sources = visible_sources(l, STR_NONE);
 
@@ -238,8 +238,10 @@ takes_messages(const struct leaf *l, struct str source)
 }
 
 /*
- * Replaces the mapping sources that this worker counts as interest, and takes over the buffer.
- * Additions come first, so that a source that stays is never withdrawn.
+ * The source subjects of an account's subject mappings are announced to leaf nodes like
+ * subscriptions.  Replaces this worker's list of them with `sources`, and takes ownership of that
+ * buffer.  The new list is added before the old one is removed, so that a subject in both is never
+ * withdrawn.
  */
 static void
 replace_sources(struct worker *w, struct leaf_account *home, struct buf sources)

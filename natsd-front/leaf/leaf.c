@@ -209,7 +209,8 @@ forget_greeting(struct leaf *l)
 	leaf_own(l)->greeting = NULL;
 }
 
-/* Resets c->permit to the permissions of the handshake, which stay even if the user changes. */
+/* Sets c->permit to the permissions fixed in the leaf handshake.  They apply for the connection's
+ * whole life, so this is also called when the login code has replaced c->permit. */
 static void
 restore_permit(struct conn *c, const struct permit *from)
 {
@@ -383,7 +384,8 @@ reloaded(struct conn *c)
 
 	if (l == NULL)
 		return;
-	/* A connection that still waits for admission has logged in under the old settings. */
+	/* Close a connection that still waits for the same server's previous one to end, since its
+	 * login was checked under the old settings. */
 	if (leaf_own(l)->phase == LEAF_AWAIT_PREVIOUS)
 		conn_close(c, REASON_CLIENT_CLOSED);
 	if (c->state == CONN_CLOSING || !leaf_is_established(c))

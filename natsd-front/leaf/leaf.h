@@ -39,7 +39,9 @@
 
 /* What a connection waits for. */
 enum leaf_phase {
-	LEAF_CONNECT, /* this phase and the next two are for accepted connections */
+	/* An accepted connection waits for the leaf node's CONNECT.  LEAF_LOGIN and
+	 * LEAF_AWAIT_PREVIOUS are also for accepted connections. */
+	LEAF_CONNECT,
 	LEAF_LOGIN,
 	LEAF_AWAIT_PREVIOUS, /* waits until the same server's previous connection has ended */
 	LEAF_PROXY_TLS, /* the phases from here to LEAF_ADMISSION are for dialled connections */
@@ -77,13 +79,15 @@ struct leaf_tickets MEMBERS(
 	/* Keys with which earlier fronts made tokens for returning jobs, oldest first. */
 	KEPT(struct former_key *former, ticket_key)
 	DERIVED(uint32_t nformer)
-	/* The tokens made with `key` have the serial numbers from `first` to `next` - 1. */
+	/* A token lets the other server return a job.  Those made with the current key have the
+	 * serial numbers `first` to `next` - 1. */
 	DERIVED(uint64_t first)
 	KEPT(uint64_t next, leaf.next_ticket)
 	/* One more than the highest serial number among the tokens of returned jobs. */
 	KEPT(uint64_t redeemed_end, leaf.redeemed_end)
 	/*
-	 * Bitmap of the recent serial numbers that were returned, against replay; NULL: none yet.
+	 * Bitmap, by the serial number of their tokens, of the recent jobs that the other server
+	 * has returned, so that none is accepted twice; NULL: none yet.
 	 */
 	KEPT(uint8_t *redeemed, leaf.redeemed)
 	KEPT(struct notes notes, ticket_notes)
@@ -179,8 +183,9 @@ struct leaf MEMBERS(
 #define leaf_public_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_public)
 
 /*
- * Access to the link's facts about the other server: names, source, isolation and filter.  Other
- * workers read them under links_lock(), so an established connection changes them only under it.
+ * Access to a leaf connection's struct server_link, for what it says about the other server, such
+ * as its name and the subjects that may be sent to it.  Other workers read these members under
+ * links_lock(), so an established connection changes them only under that lock.
  */
 #define leaf_peer(l) OWNED_TO_READ((l)->worker, (l)->unchecked_own.link)
 #define leaf_peer_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_own.link)
@@ -218,7 +223,8 @@ struct leaf_account {
 	/* Bytes that all its connections keep about jobs that may be returned (notes.h). */
 	_Atomic size_t noted;
 	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
-	/* For each worker, the source subjects of the account's mappings that it has announced. */
+	/* Indexed by worker: the source subjects of the account's subject mappings, which that
+	 * worker has added as interest for the account's leaf connections. */
 	struct leaf_mappings unchecked_mapped[];
 };
 
@@ -400,7 +406,8 @@ void leaf_greet(struct conn *);
 void leaf_on_peer_info(struct leaf *, const struct link_info *);
 void leaf_on_connect(struct server_link *, struct str json);
 void leaf_logged_in(struct conn *);
-/* leaf_admit - establishes a logged-in connection.  A timer calls it again in LEAF_AWAIT_PREVIOUS. */
+/* leaf_admit - establishes an accepted connection that has logged in.  If the same server's
+ * previous connection has yet to end, it pauses the new one instead, and a timer calls it again. */
 void leaf_admit(struct leaf *);
 void leaf_send_urls(struct leaf *);
 /* leaf_take_connect - after the login: binds the account, and checks and applies the CONNECT. */
@@ -474,8 +481,8 @@ void leaf_write_permissions(const struct leaf *, struct json_out *);
 /* leaf_user_digest - a hash of the user's permissions.  A NULL user counts as unrestricted. */
 uint64_t leaf_user_digest(const struct auth_user *);
 /*
- * leaf_granted_digest - like leaf_user_digest(), but without the restrictions that the auth callout
- * of an account JWT adds.
+ * leaf_granted_digest - a hash of the user's permissions.  For a JWT user, it leaves out the
+ * denials that the server adds to protect the auth callout's subjects.
  */
 uint64_t leaf_granted_digest(const struct conn *, const struct auth_user *);
 bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct str subject,
@@ -491,7 +498,9 @@ void leaf_announce_all(struct leaf *);
 void leaf_announce_difference(struct leaf *, const struct permit *former_receive);
 void leaf_announce_mappings(struct leaf *, struct leaf_account *);
 /*
- * leaf_withdraw_mappings - call when the account's last leaf connection on this worker has ended.
+ * leaf_withdraw_mappings - withdraws the interest that this worker announces to leaf nodes for the
+ * source subjects of the account's mappings.  Call it when the account's last leaf connection on
+ * this worker has ended.
  */
 void leaf_withdraw_mappings(struct worker *, struct leaf_account *);
 

@@ -205,8 +205,9 @@ on_sub(struct leaf *l, const struct image_remote_sub *r, struct err *e)
 		return (-1);
 	is_denied = !leaf_public(l)->is_dialled && leaf_denies_sub(l, s.subject);
 	/*
-	 * An auth callout denies the subject, perhaps only since the login: skip it without an
-	 * error.
+	 * The account's auth callout restricts this user, and may have been configured after the
+	 * subscription was made.  A denied subscription then does not mean that the saved state is
+	 * invalid, so just drop it.
 	 */
 	if (is_denied && leaf_own(l)->user_digest != leaf_own(l)->granted_digest)
 		return (0);

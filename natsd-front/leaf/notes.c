@@ -4,7 +4,9 @@
 
 #include "common/base/keyed_hash.h"
 
-#define BYTES_MAX ((size_t)1 << 30) /* so that the notes fit into one hand-over record */
+/* Most bytes that a leaf connection keeps about the jobs it has sent, in case they are returned.
+ * They must fit into one record of a hand-over. */
+#define BYTES_MAX ((size_t)1 << 30)
 
 static int
 append(struct notes *n, struct str text)
@@ -24,7 +26,8 @@ notes_add(struct notes *n, struct str text, size_t most)
 		return (n->first + known - 1);
 	if (at - n->old_bytes + text.n > most || append(n, text) != 0)
 		return (NOTES_FULL);
-	/* Without memory for the entry, the text is stored again at its next use. */
+	/* Index the text by its hash, for reuse.  A failure is harmless: the same text is then
+	 * stored again the next time. */
 	(void)id_table_put(&n->young, hash, (void *)(at + 1)); /* NOLINT(performance-no-int-to-ptr) */
 	return (n->first + at);
 }

@@ -104,7 +104,8 @@ take_list(struct access_list *to, const struct buf *entries)
 	to->given |= to->n != 0;
 }
 
-/* Compiles and frees the lists.  NULL: everything is allowed, or the connection is closing. */
+/* Compiles the allow and deny lists for one direction of a leaf connection, and frees the lists.
+ * NULL: everything is allowed, or an error has occurred and the connection is being closed. */
 static struct permit *
 direction_end(struct direction *d)
 {

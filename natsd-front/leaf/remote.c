@@ -105,8 +105,9 @@ remote_discover(struct remote *r, const struct link_info *info)
 }
 
 /*
- * If r->url has no login, takes the first one among the configured URLs.  With name_too, an IP
- * address is likewise verified in TLS under the first configured host name.
+ * Fills in what r->url lacks from the remote's configured URLs.  If it has no user, it gets the
+ * first configured user and password.  If its host is an IP address and name_too is set, the
+ * server's TLS certificate is verified against the first configured host name.
  */
 static void
 borrow_missing(struct remote *r, bool name_too)
@@ -161,7 +162,7 @@ attempt(struct remote *r, int64_t delay_ms)
 	choose_url(r);
 	if (r->config->proxy_url.n != 0 && server_url_parse(r->config->proxy_url, &proxy, NULL) == 0)
 		first_hop = &proxy;
-	/* Without a timeout for a proxy, proxy_timeout holds the value of dial_timeout. */
+	/* proxy_timeout defaults to dial_timeout, so it is also the right value without a proxy. */
 	r->dial.timeout_ms = r->config->proxy_timeout / NS_PER_MS + 1;
 	dial_start(&r->dial, r->all->w->shared->links, first_hop, delay_ms);
 }

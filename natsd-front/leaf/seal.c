@@ -31,8 +31,9 @@ enum { FORMER_IMPORTED = 1, FORMER_SHOWS_DENIED = 2 };
 struct hidden {
 	uint64_t account, requester;
 	/*
-	 * Length of the prefix that an import gave the subject.  When the job returns,
-	 * texts[TEXT_SUBJECT] replaces these bytes.
+	 * An import may have changed the start of the job's subject.  If the leaf node returns the
+	 * job, replacing the first `cut` bytes by texts[TEXT_SUBJECT] restores the original
+	 * subject.
 	 */
 	uint64_t cut;
 	bool stream_subject_denied;
@@ -71,9 +72,9 @@ find(struct str s, struct str text)
 }
 
 /*
- * Whether other servers would return these headers unchanged with a job.  Malformed headers and a
- * trace's hop header would not come back unchanged: a server that sets a header repairs the former
- * and replaces the latter.
+ * Whether a queue message's headers would be unchanged if another server returned the message as
+ * undeliverable.  False for a malformed header block, which a server may repair, and for one with
+ * the hop header of message tracing, which a server may replace.
  */
 bool
 seal_can_carry(struct str headers)
@@ -185,8 +186,9 @@ pack_prefix(struct str prefix, struct wr *room)
 }
 
 /*
- * Collects the parts of the job that cannot be recovered from the sent message `c`, which must be
- * without whatever other servers may change.  `room` receives the shortened reply prefix.
+ * Collects the parts of a job that must be saved to restore it if it is returned: those that the
+ * sent message `c` lacks.  The caller has removed from `c` what other servers may change, such as a
+ * gateway reply prefix.  `room` is the buffer for a shortened copy of that prefix.
  */
 static struct hidden
 hidden_of(const struct seal_job *job, const struct seal_carrier *c, struct wr *room)
@@ -326,7 +328,9 @@ read_parts(struct rd in, uint64_t present, const struct notes *notes, struct hid
 	for (unsigned i = 0; i < TEXTS; i++)
 		if ((present & bit_of(i)) != 0)
 			h->texts[i] = rd_bytes(&in, rd_uvarint(&in));
-	(void)rd_bytes(&in, rd_left(&in)); /* skip the stored data of other jobs that follows */
+	/* Ignore trailing bytes: if `in` reads from `notes`, the data of other jobs follows this
+	 * job's. */
+	(void)rd_bytes(&in, rd_left(&in));
 	return (rd_end(&in) == 0 && h->account <= UINT32_MAX && h->requester <= UINT32_MAX);
 }
 

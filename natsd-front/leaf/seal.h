@@ -6,24 +6,26 @@
  *	0       1        4
  *	| depth | serial | hidden, if any | tag, 12 bytes |
  *
- * The other server reads only the depth.  The serial has its low 24 bits here, and all 64 in the
- * nonce.  `hidden` is encrypted with ChaCha20: a varint that says which of these parts the job has,
+ * The other server reads only `depth`, the number of nested tickets.  `serial` is the low 24 bits
+ * of the ticket's number; the nonce has all 64.  `hidden` is encrypted with ChaCha20.  It is a
+ * varint that says which of these parts are present, followed by those parts.  A text is a varint
+ * length, then the bytes.
  *
- *	account		varint		before a stream import
- *	requester	varint
- *	subject		varint, text	bytes of prefix that the import wrote; the original prefix
- *	reply		text		the prefix of a gateway, which other servers may change
+ *	account		varint		the exporting account, if the job crossed a stream import
+ *	requester	varint		the account to restore in Nats-Request-Info
+ *	subject		varint, text	length of the prefix that the import wrote; the original one
+ *	reply		text		the reply's gateway prefix, which other servers may change
  *	words		text		the queue group list, unless it is a single name
  *	cluster		text
- *	way_back	text		(each text is a varint length, then the bytes)
+ *	way_back	text		the job's return path beyond this server
  *	headers		text		only if the message would not bring them back unchanged
  *
- * and then the parts.  If the ticket would take more than 40 bytes of a line with them, the sender
- * stores them (notes.h), and the ticket has their position as a varint.  While that store is full,
- * the ticket holds the parts themselves.
+ * If the parts would make the ticket take more than 40 bytes of a protocol line, the sender stores
+ * them (notes.h), and the ticket has their position as a varint.  While that store is full, the
+ * ticket holds the parts themselves.
  *
- * The tag is SipHash of Poly1305 of all that, with both keys from the first block of ChaCha20.
- * Poly1305 alone may not be cut short.  SECURITY.md says what a forger faces.
+ * The tag is a Poly1305 MAC passed through SipHash, because truncating Poly1305 itself is unsafe.
+ * Both keys come from the first block of ChaCha20.  SECURITY.md discusses forgery.
  */
 #ifndef FRONT_LEAF_SEAL_H
 #define FRONT_LEAF_SEAL_H
@@ -36,7 +38,9 @@
 
 struct seal_job { /* a job as it was before any stream import */
 	uint32_t account; /* the exporting account; 0: the job has crossed no import */
-	uint32_t requester; /* the account to restore in Nats-Request-Info; 0: none */
+	/* The account in the job's Nats-Request-Info header; 0: none.  Other servers overwrite it
+	 * there, so it is restored if the job is returned. */
+	uint32_t requester;
 	bool stream_subject_denied;
 	struct str subject, reply, headers;
 	struct str words; /* the queue group list as sent, including $NATSD.* pseudo groups */
@@ -47,7 +51,9 @@ struct seal_job { /* a job as it was before any stream import */
 	struct str cluster, way_back;
 };
 
-struct seal_carrier { /* the message on the wire, in either direction */
+/* The message that carries a return token over a leaf connection: a job being sent, or one that has
+ * come back. */
+struct seal_carrier {
 	struct str subject, reply, payload;
 	/* When sending: the job's headers, or empty if its return token holds them. */
 	struct str headers;
@@ -66,14 +72,11 @@ struct seal_key {
 struct seal_space {
 	struct notes *notes;
 	size_t ticket_max;  /* most bytes of the token */
-	/*
-	 * Most bytes in the current generation of `notes` when data is stored there only to shorten
-	 * a token.
-	 */
+	/* To keep a job's return token short, the job's data is stored on this server (`notes`)
+	 * even if it would fit into the token.  That stops once the newer of the two generations of
+	 * notes would exceed this many bytes. */
 	size_t sparing_max;
-	/*
-	 * Most bytes in the current generation of `notes` when the data does not fit into a token.
-	 */
+	/* Most bytes per generation of `notes` when a job's data does not fit into the token. */
 	size_t notes_max;
 };
 
@@ -105,7 +108,8 @@ bool seal_open(struct seal_key, struct str ticket, const struct seal_carrier *, 
     struct buf plain[2], struct seal_job *);
 
 /*
- * The format of release 1.1.0, whose tickets may return to the front that has replaced it:
+ * These read a job's return token (ticket) in the format of release 1.1.0.  After an upgrade, jobs
+ * that the old front sent may still come back with such a token:
  *	| depth | serial, 8 bytes | all of the job but its payload, sealed by ChaCha20-Poly1305 |
  */
 uint64_t seal_legacy_serial(struct str ticket);

@@ -21,8 +21,9 @@
 /* A job's return token may take 1/LINE_PART of the longest allowed line. */
 #define LINE_PART 4
 /*
- * Most bytes of job data that a connection stores in one generation of notes.h only to make the
- * jobs' return tokens shorter.
+ * A job sent on a leaf connection carries a token with which the other server can return it.  To
+ * keep tokens short, their data is stored on this server instead (notes.h), up to this many bytes
+ * per connection and expiry period.  Beyond that, only data too large for a token is stored.
  */
 #define SPARING_NOTES_BYTES ((size_t)4 << 20)
 #define FORMER_KEYS_MAX 16u
@@ -99,8 +100,11 @@ payload_of(const struct msg *m)
 
 /*
  * Empties the account name in the Nats-Request-Info header, if there is one; *headers then points
- * into `room`.  A job's return token authenticates the headers in this form, since other servers
- * overwrite the name with their own.  False: no memory.
+ * into `room`.  False: no memory.
+ *
+ * A job sent over a leaf connection carries a token, which proves that the job is unchanged if it
+ * comes back.  Other servers rewrite the account name, so the token is made and verified with that
+ * name empty.
  */
 static bool
 blank_requester(struct str *headers, struct buf *room)
@@ -157,11 +161,9 @@ job_of(const struct delivery *d, struct str reply)
 	    .cluster = from->cluster, .way_back = from->way_back });
 }
 
-/*
- * Whether a returned message will bring the job's headers back, so that its return token need not
- * hold them.  Saves the account of Nats-Request-Info in job->requester, since other servers
- * overwrite it.
- */
+/* Whether the job's headers will survive the trip if the other server returns the job undelivered.
+ * If not, they must be saved with the token that accompanies the job.  Other servers overwrite the
+ * account in Nats-Request-Info, so that is saved in job->requester. */
 static bool
 headers_come_back(const struct leaf *l, struct seal_job *job)
 {
@@ -177,8 +179,9 @@ headers_come_back(const struct leaf *l, struct seal_job *job)
 }
 
 /*
- * The size to which the current generation of this connection's stored job data (notes.h) may grow,
- * so that all the account's connections together stay within `most` bytes.
+ * A leaf connection stores data about the jobs that it has sent, in case they are returned, in an
+ * old and a young generation (notes.h).  Returns the size to which the young one may grow, so that
+ * the data of all the account's leaf connections stays within `most` bytes.
  */
 static size_t
 notes_limit(const struct leaf *l, size_t most)
@@ -189,8 +192,9 @@ notes_limit(const struct leaf *l, size_t most)
 }
 
 /*
- * The size limits for the next job's return token.  One message can store data (notes.h) on every
- * leaf connection of the account, so they share one budget of max_pending bytes.
+ * Returns the size limits for the token with which the next job can be returned, and for the token
+ * data that this server stores (notes.h).  One message may be sent on all of the account's leaf
+ * connections, so their stored data shares one budget of max_pending bytes.
  */
 static struct seal_space
 space_of(struct leaf *l)
@@ -203,8 +207,8 @@ space_of(struct leaf *l)
 
 /*
  * Encodes the token with which the other server can return the job; false: too large, or no memory.
- * The reply subject is taken from before any stream import, since the import drops its gateway
- * prefix.
+ * If the job has crossed a stream import, the token gets the reply subject from the exporting
+ * account, since the import strips the gateway prefix from reply subjects.
  */
 static bool
 write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
@@ -311,8 +315,9 @@ fits_a_line(struct str s)
 }
 
 /*
- * Validates a returned job with a token that an earlier front issued, since that front may have
- * been compromised.
+ * Whether a job that the other server has returned has a valid account, and fields that are safe in
+ * a protocol line.  This is checked if the token that authenticates the job was made by an earlier
+ * front, which may have been compromised.
  */
 static bool
 is_well_formed(const struct leaf *l, const struct seal_job *c)

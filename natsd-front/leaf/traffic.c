@@ -1,4 +1,5 @@
-/* Subscriptions and messages from the other server, and messages to it. */
+/* Handles the subscriptions and messages that arrive on a leaf connection, and writes outgoing
+ * messages to it. */
 #include "config.h"
 
 #include "common/base/keyed_hash.h"
@@ -15,7 +16,8 @@
 #define LARGE_ROOM 4096u /* bytes allowed for the JSON around a message in an API reply */
 
 #define NEW_LINK_NS (10 * NS_PER_S)
-/* How long a learned max_payload is remembered for the other server's next connection. */
+/* If the other server rejects a message as too large, its max_payload is estimated from the largest
+ * message sent.  The estimate is remembered this long for its next connection. */
 #define LEARNED_NS (600 * NS_PER_S)
 
 static bool
@@ -60,7 +62,8 @@ can_be_passed_on(struct conn *c, struct str words)
 
 /* ---- LS+ and LS- ---- */
 
-/* Another connection that has announced this subject, and to which we would pass it on. */
+/* For loop detection: finds another leaf connection of the account that has also subscribed to
+ * `subject`, and to which we would forward the subscription of `l`.  NULL: there is none. */
 static struct leaf *
 other_announcer(const struct leaf *l, struct str subject)
 {
@@ -321,8 +324,9 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	if (why != DISCARD_UNFIT_FOR_LINK && !leaf_may_receive(l, m.msg.subject)) {
 		discard(c->worker, DISCARD_LINK_DENIED, c->account, m.msg.subject);
 		/*
-		 * A job that is passed back in search of a queue member (deliver/trail.h) is no
-		 * violation.
+		 * A denied subject is a permissions violation, which may close the connection.  But
+		 * a job that servers are passing on in search of a queue member (deliver/trail.h)
+		 * is only dropped.
 		 */
 		if (m.origin.trail.n == 0)
 			violation(l, "Publish", m.msg.subject);

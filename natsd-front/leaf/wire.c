@@ -25,7 +25,8 @@ leaf_connect_read(struct str json, struct leaf_connect *to, struct arena *arena,
 	return (json_record_take(json, &record, to, arena, false, why));
 }
 
-/* The name is sent as a field of protocol lines on routes, where "_" means no name. */
+/* Returns why a leaf node's cluster name is invalid, or NULL.  The name must be usable as a field
+ * of protocol lines on routes, where "_" means no name. */
 const char *
 leaf_cluster_fault(struct str name)
 {

@@ -16,7 +16,9 @@ struct dial {
 	 * the dial.
 	 */
 	void (*done)(struct dial *, const struct local_adopt *socket, const char *why);
-	bool (*wanted)(struct dial *); /* optional, after the delay; false ends the attempt */
+	/* Optional, called when an attempt to connect is due; false cancels it, without a call of
+	 * `done`. */
+	bool (*wanted)(struct dial *);
 	/*
 	 * Optional, called after the name lookup; may remove addresses from `untried`.  If it
 	 * removes all, `done` gets NULL for both `socket` and `why`.

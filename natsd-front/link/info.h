@@ -34,7 +34,8 @@ struct link_info { /* members are named after the JSON keys; absent strings are 
 	int64_t natsd_line_max;
 };
 
-/* link_parse_info - the result points into `json` and the arena.  0; -1: `why` has the reason. */
+/* link_parse_info - parses the JSON of another server's INFO.  The result points into `json` and
+ * the arena.  Returns 0, or -1 with the reason in `why`. */
 int link_parse_info(struct str json, struct link_info *, struct arena *, char why[JSON_RECORD_WHY_MAX]);
 
 /*

@@ -10,8 +10,9 @@
 #include "natsd-front/link/link_image.h"
 
 /*
- * Number of the first values of enum interest_source: clients and leaf connections.  Their
- * subscriptions also count as interest in accounts from which their account imports streams.
+ * The values of enum interest_source below this stand for local subscribers and leaf connections.
+ * If account A imports a stream from account B, such subscriptions in A also count as interest in
+ * B.
  */
 #define DIRECT_SOURCES (INTEREST_HUB + 1u)
 #define CHANGES_PER_LOCK 256u /* most changes applied from the sub_log per hold of links_lock() */
@@ -627,16 +628,18 @@ struct difference {
 	struct links *all;
 	const struct id_table *other;
 	/*
-	 * By how much each subscription count exceeds that in `other`; laid out like
-	 * links_interest.sets.
+	 * The result of comparing a table of subscription counts with the table `other`: for each
+	 * count that is higher than in `other`, the difference.  Laid out like links_interest.sets.
 	 */
 	struct id_table surplus;
 	int64_t sign;
 };
 
 /*
- * Adjusts a count, or exits for lack of memory: a link with wrong interest would miss messages
- * unnoticed.  An entry that reaches 0 is not removed, so that it keeps its `direct` counts.
+ * Adds `delta` to the count of subscriptions to `k` from source `s`.  Exits if memory runs out,
+ * since a link with wrong interest would miss messages unnoticed.  The table entry is kept even at
+ * 0, because it also holds other counts that must survive: those of the subscriptions not derived
+ * from imports.
  */
 static void
 must_adjust(struct id_table *sets, const struct interest_key *k, enum interest_source s, int64_t delta)

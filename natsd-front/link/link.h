@@ -74,7 +74,9 @@ void link_ping_since(struct server_link *, int64_t time);
  */
 struct mono link_send_ping(struct server_link *, struct str line);
 void link_ping_due(struct conn *);
-void link_count_slow(struct conn *); /* for conn_kind.slow */
+/* link_count_slow - counts the link as a slow consumer in its worker's statistics (the
+ * conn_kind.slow callback). */
+void link_count_slow(struct conn *);
 
 void link_put(struct server_link *, struct str); /* appends text of any length to the output */
 
@@ -157,7 +159,8 @@ bool link_deliver(struct server_link *, struct account *, struct link_msg *);
  */
 bool link_read_queues(struct server_link *, struct str words, struct link_msg *);
 
-/* link_put_reply - the reply subject as a link carries it, in place of the buffer's content.  0; -1: no memory. */
+/* link_put_reply - replaces the buffer's content with the message's reply subject as it is sent on
+ * a link, including any gateway prefix or "@subject" suffix.  Returns 0, or -1 without memory. */
 int link_put_reply(struct buf *, const struct msg *);
 
 /*
@@ -182,8 +185,9 @@ struct link_form {
 	bool large; /* add LINK_LARGE_MARK, which lets the message exceed max_payload */
 };
 
-/* link_write_msg - for conn_kind.write_msg.  Changes of interest are sent first, so that the
- * subscription for a reply is never behind its request. */
+/* link_write_msg - appends a message to the link's output, and returns the size of the body as
+ * written, or -1.  Pending changes of interest are sent first, so that a request never overtakes
+ * the subscription for its reply. */
 ssize_t link_write_msg(struct server_link *, struct delivery *, const struct link_form *);
 
 /* ---- login.c: authentication of routes and gateways, which have one configured user each ---- */

@@ -24,7 +24,8 @@
  * Routing of subjects with a gateway reply prefix (base/reply_path.h).  Any worker may call these.
  */
 struct gateway_hooks {
-	/* Returns the gateway to the cluster that the prefix names, or OUTLET_NONE. */
+	/* Returns the gateway to the cluster named in a reply subject's "_GR_." prefix, or
+	 * OUTLET_NONE. */
 	struct outlet (*outlet)(struct worker *, const char *prefix);
 	bool (*deliver)(struct worker *, struct account *, const struct msg *);
 };
@@ -34,8 +35,9 @@ struct link_worker_state { /* one worker's flags and scratch buffers for links *
 	_Alignas(64) atomic_bool has_post;
 	atomic_bool routes_are_due;	   /* this worker's routes have work for cluster_turn() */
 	/*
-	 * The system account's route waits for a route of this worker to parse its input and flush
-	 * (route/fence.c), so cluster_turn() retries that in each turn.
+	 * A route of this worker has yet to parse its input and write its output, and the system
+	 * account's route is held back until then, so as not to overtake it (route/fence.c).
+	 * cluster_turn() checks again in each turn.
 	 */
 	bool routes_are_fenced;
 	unsigned nwaking;
@@ -48,9 +50,10 @@ struct link_worker_state { /* one worker's flags and scratch buffers for links *
 	 */
 	struct buf offered, arrived_ticket, way_back;
 	/*
-	 * Scratch space for sending a job that may be returned (leaf/ticket.h): its return token,
-	 * the reply subject and headers that the token authenticates, and the encoded record of the
-	 * leaf connection that the job came by.
+	 * Scratch buffers for sending a queue message to a leaf server, which may return it if no
+	 * member takes it (leaf/ticket.h).  They hold the token for returning it, the reply subject
+	 * and headers that the token authenticates, and an encoded reference to the leaf connection
+	 * by which the message came here.
 	 */
 	struct buf ticket, sealed_reply, sealed_headers, sent_way_back;
 	/* Cache of links_account(), indexed by the hash of the name. */
@@ -73,8 +76,9 @@ struct links_control { /* the state that only ROUTE_WORKER may access */
 struct links_interest { /* the state of interest_set.c; guarded by links_lock() */
 	struct id_table sets; /* by account number: a hash table of subscription counts */
 	/*
-	 * The imports from which the subscription counts were derived, as ROUTE_WORKER sees them:
-	 * those of the configuration, and those of account JWTs by account number.
+	 * An import turns subscriptions in one account into interest in another.  These are the
+	 * imports that the interest counts reflect, as ROUTE_WORKER sees them: `imports` from the
+	 * configuration, and `claimed_imports` from account JWTs, by account number.
 	 */
 	const struct imports *imports, **claimed_imports;
 	struct buf batch;    /* subscription changes taken from the sub_log, being applied */
@@ -123,10 +127,11 @@ struct links {
 #define links_interest(all) OWNED(owner_has_lock(), (all)->unchecked_interest)
 
 /*
- * links_new - call at startup before the sandbox and the threads, or later on ROUTE_WORKER.  NULL:
- *	err has the reason.
- * links_free - call after freeing routes, leaf nodes and gateways, and before freeing the worker.
- *	Accepts NULL.
+ * links_new - creates the state that routes, gateways and leaf connections share.  Call it at
+ * startup before the sandbox and the threads, or later on ROUTE_WORKER.  NULL: err has the reason.
+ *
+ * links_free - frees that state; accepts NULL.  Call it after freeing routes, leaf nodes and
+ * gateways, and before freeing the worker.
  */
 struct links *links_new(struct worker *, struct err *);
 void links_free(struct links *);

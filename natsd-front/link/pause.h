@@ -1,11 +1,14 @@
 /*
- * pause - a link during the hand-over of either server's front (docs/internals/restart-front.md).
+ * pause - tells the server at the other end of a link that our front pauses for a hand-over, and
+ * handles that server's pauses (docs/internals/restart-front.md).
  *
- *	the old front	PING pause  ->	the other natsd stalls clients that fill the link
- *	its successor	PING resume ->	they catch up; the PONG shows that the link is alive
+ * The old front sends "PING pause".  The other natsd then stalls publishers whose messages fill its
+ * output to the link.  The new front sends "PING resume", which ends the pause; the PONG shows that
+ * the link is alive.
  *
- * Every release ignores arguments of PING, so they need no negotiation.  They are sent only to
- * natsd.  All functions run on the link's worker, or before the workers do.
+ * A release that does not know these arguments of PING ignores them, so they need no negotiation.
+ * They are sent only to natsd.  All functions run on the link's worker, or before the workers
+ * start.
  */
 #ifndef FRONT_LINK_PAUSE_H
 #define FRONT_LINK_PAUSE_H
@@ -20,11 +23,16 @@
 
 /*
  * For the hand-over of our own front.
+ *
  * link_pause_announce - the old front sends "PING pause".
- * link_pause_end - the new front sends "PING resume".  A link that may have been closed meanwhile
- *	counts in links->unconfirmed until its PONG, and in links->lost if it closes instead.
- * link_pause_answered - call on each PONG.
- * link_pause_closed - call when the link ends.
+ *
+ * link_pause_end - the new front sends "PING resume".  If the other server may have closed the link
+ * meanwhile, counts the link as unconfirmed.
+ *
+ * link_pause_answered - called on each PONG; confirms the link if the PONG answers that PING.
+ *
+ * link_pause_closed - called when the link ends; if it was still unconfirmed, logs and counts it as
+ * lost in the hand-over.
  */
 void link_pause_announce(struct server_link *);
 void link_pause_end(struct server_link *);

@@ -533,8 +533,9 @@ link_put_reply(struct buf *to, const struct msg *m)
 }
 
 /*
- * Encodes a job's return path `way_back` again, with the headers that the link strips, since the
- * sender's return token is invalid without them.  Empty: there is no token, or no memory.
+ * Returns a copy of a job's encoded return path, `way_back`, with the message's headers added.
+ * This is for a link that strips headers: the sender's token for returning the job is invalid
+ * without them.  Empty: the path has no token, or there is no memory.
  */
 static struct str
 with_headers(struct worker *w, struct str way_back, struct str headers)

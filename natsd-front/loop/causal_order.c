@@ -7,7 +7,8 @@
 #include "natsd-front/loop/causal_order.h"
 #include "natsd-front/role/peer.h"
 
-/* The records at the front of a ring that have this stamp: the result of one read. */
+/* Delivers and releases the records at the head of the ring that have this ordering stamp.  They
+ * all stem from one read of input by the sending worker. */
 static void
 take_run(struct worker *w, struct ring *r, uint64_t stamp)
 {
@@ -50,7 +51,10 @@ order_input(struct worker *w)
 	catch_up(w);
 }
 
-/* A worker that waits keeps its stamp, so that newer records cannot keep it waiting. */
+/* Once per turn: delivers the messages that other workers have sent up to now, and then the input
+ * from natsd-js and natsd-raft.  If this worker is still waiting for another worker's message
+ * (w->awaited), it keeps the earlier cut-off instead of "now", so that newer messages cannot
+ * prolong the wait. */
 void
 order_turn(struct worker *w)
 {

@@ -43,7 +43,8 @@ all_slots(const struct worker *w)
 	return (w->conns.size + w->server_conns.size);
 }
 
-/* The client or link in a slot below all_slots().  NULL: none, or it is closing. */
+/* Returns the worker's connection number `slot`, counting the slots of clients first and then those
+ * of links.  NULL: the slot is empty, or its connection is closing. */
 static struct conn *
 conn_at(const struct worker *w, uint32_t slot)
 {
@@ -374,7 +375,8 @@ pause_all(struct worker *w)
 void
 retire_enter(struct worker *w, const struct local_retire *m)
 {
-	/* an unfinished count is cancelled, but the main thread still expects its answer */
+	/* If the worker has yet to report its connection counts for the previous step, do so now:
+	 * the main thread still expects them. */
 	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0)
 		tell_count(w);
 	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX,
@@ -400,9 +402,9 @@ retire_enter(struct worker *w, const struct local_retire *m)
 }
 
 /*
- * Whether this worker has finished the present step of a hand-over.  In the step RETIRE_REPLIES it
- * has already read natsd-js's earlier output (loop/turn.c), and waits until that is passed on to
- * the other workers.
+ * Whether this worker has finished the present step of a hand-over.  RETIRE_REPLIES, the step that
+ * delivers natsd-js's last replies, need not check natsd-js's ring: loop/turn.c has already read
+ * it.  It waits until those replies have been passed on to the other workers.
  */
 static bool
 is_done(struct worker *w)

@@ -121,7 +121,8 @@ static const struct heir {
 	/* where such a connection may come from: a BY() bit for each listener that accepts it, and
 	 * DIALLED if it can be outgoing */
 	unsigned origins;
-	enum listener_id listener; /* the listener that an outgoing connection is assigned to */
+	/* The value of conn.listener for an outgoing connection, which no listener has accepted. */
+	enum listener_id listener;
 	/* sets up a connection of this kind before its other records are restored; may be NULL */
 	int (*begin)(struct conn *, struct err *);
 	/* restores the records that are specific to this kind */
@@ -173,7 +174,8 @@ on_conn(struct unpack *u, const struct image_conn *r, struct err *e)
 	return (heir->begin != NULL ? heir->begin(u->conn, e) : 0);
 }
 
-/* Called when all records of u->conn have been read. */
+/* Finishes restoring u->conn after its last hand-over record, and counts it as kept or refused.
+ * Returns 0, or -1 on error. */
 static int
 finish_conn(struct unpack *u, struct err *e)
 {
@@ -297,7 +299,9 @@ on_whole(struct unpack *u, const struct image_record *r, struct err *e)
 	case IMAGE_CENSUS:
 	case IMAGE_REPORT:
 		return (server_reports_unpack(sh->census, r, e));
-	case IMAGE_ANNOUNCED: /* no sh->links if a reload has removed the last leaf remote */
+	/* Interest that the old front had announced to other servers.  It is skipped if this front
+	 * has no links, as when a reload has removed the last leaf remote. */
+	case IMAGE_ANNOUNCED:
 		return (sh->links != NULL ? interest_set_unpack(sh->links, &r->announced, e) : 0);
 	case IMAGE_REPLY:
 		return (replies_unpack(sh, &r->reply, e));

@@ -14,12 +14,13 @@
 struct peer_checks;
 struct tls_handshake;
 
-/* peer_checks_new - the cache must outlive the result.  NULL: no memory. */
+/* peer_checks_new - creates the state for OCSP checks of peers' certificates.  The ocsp_cache must
+ * outlive it.  NULL: no memory. */
 struct peer_checks *peer_checks_new(const struct ocsp_network *, struct ocsp_cache *);
 void peer_checks_free(struct peer_checks *); /* after the workers have ended; NULL is fine */
 
-/* peer_checks_begin - call it once the OCSP cache is loaded.  Checks wait until then, since the
- * cache may know of a revocation. */
+/* peer_checks_begin - lets the OCSP checks of peer certificates run, including those that are
+ * waiting.  Call it once the OCSP cache is loaded, since the cache may know of a revocation. */
 void peer_checks_begin(struct peer_checks *);
 
 /* peer_check - takes over the handshake, and sends it back to its worker with the result TLS_OK or

@@ -14,7 +14,8 @@
 #include "natsd-front/ocsp/stapler.h"
 #include "natsd-front/tls/context.h"
 
-/* for one OCSP request; short, since the supervisor waits for the front to start */
+/* Timeout of one OCSP request.  It is short because such requests delay the front's start, for
+ * which the supervisor waits. */
 #define TIMEOUT_NS (5 * NS_PER_S)
 #define RETRY_S 120
 #define RENEW_MIN_MS 500

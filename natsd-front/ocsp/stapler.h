@@ -27,7 +27,8 @@ struct stapler_setup {
 	bool is_successor;
 };
 
-/* stapler_new - the settings must outlive the stapler.  NULL: failed, see the err. */
+/* stapler_new - starts to obtain OCSP responses for the certificates in the settings, which must
+ * outlive the stapler.  Returns NULL on error. */
 struct stapler *stapler_new(const struct stapler_setup *, const struct settings *, struct err *);
 void stapler_free(struct stapler *); /* NULL is fine */
 

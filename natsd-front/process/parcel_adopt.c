@@ -28,7 +28,7 @@ struct adoption {
 	struct unpack unpack;
 	struct ctl_msg sockets; /* the last CTL_SOCKETS message */
 	int used;		/* descriptors already taken from `sockets` */
-	uint32_t taken;		/* sockets taken from all messages */
+	uint32_t taken;		/* total of the sockets taken from CTL_SOCKETS messages so far */
 	struct mono report_at;	/* when to report progress to the supervisor again */
 };
 

@@ -81,9 +81,10 @@ send_count(const struct front *f)
 }
 
 /*
- * Adds one worker's count of the connections that a hand-over can keep.  Each RETIRE message of the
- * supervisor is answered with a new total.  The last total stays valid, since no connection is
- * accepted or dialled any more.
+ * Adds one worker's counts of connections, and of those that a hand-over can keep, to the totals.
+ * When all workers have reported, sends the totals to the supervisor as the answer to one RETIRE
+ * message.  The supervisor can rely on the last answer, since the front no longer accepts or dials
+ * connections.
  */
 void
 retire_counted(struct front *f, const struct local_counted *counted)
@@ -178,8 +179,9 @@ begin_step(struct front *f, enum retire_step step, uint32_t quota)
 	tell_step(f, step, quota);
 }
 
-/* Starts a round of closing the connections that are not kept.  The quota follows from the time
- * since retire_begin(), so a slow round makes the next one larger. */
+/* Has the workers close the next batch of the connections that the hand-over cannot keep.  The
+ * batch is sized to average CTL_CLOSES_PER_SECOND since retire_begin(), so it is larger after a
+ * slow round. */
 static void
 begin_round(struct front *f)
 {

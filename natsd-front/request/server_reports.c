@@ -20,8 +20,12 @@
 #include "natsd-front/worker/call.h"
 
 #define SILENCE_NS (150 * NS_PER_S)
-#define REPEAT_NS (29 * NS_PER_S) /* every third tick */
-#define FORMER_SECRET_MS 10000 /* for the answers to what the previous front has relayed */
+/* Interval at which the accounts' connection counts are published again.  It is just under 30 s, so
+ * that a check made every 10 s finds it due each third time. */
+#define REPEAT_NS (29 * NS_PER_S)
+/* How long after a hand-over the previous front's secret still authenticates replies to the
+ * requests that it relayed. */
+#define FORMER_SECRET_MS 10000
 #define ID_MAX 128
 #define SERVERS_MAX 65536u
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 64)
@@ -29,7 +33,8 @@
 
 enum topic { STATSZ, CONNS, SHUTDOWN, LAMEDUCK, CONNS_REPLY, RELAYED_REPLY, LATENCY, NSUBS, TOPICS };
 
-struct share { /* of one server in one account */
+/* The numbers of client and leaf connections that another server has reported for one account. */
+struct share {
 	struct account *account;
 	int64_t conns, leafs;
 };
@@ -38,14 +43,15 @@ struct server {
 	LIST_ENTRY(server) entry;
 	uint64_t key;
 	struct mono heard;
-	struct id_table shares; /* by account number */
+	/* Its reported connection counts (struct share), by account number. */
+	struct id_table shares;
 	char id[ID_MAX];
 };
 
 struct census {
 	struct worker *w;
 	LIST_HEAD(, server) servers;
-	struct id_table by_key; /* the hash of the server id */
+	struct id_table by_key; /* the other servers (struct server), by the hash of their id */
 	struct event *welcome;
 	struct subscriber_counts counts;
 	struct mono repeated;
@@ -55,7 +61,9 @@ struct census {
 };
 
 struct report {
-	struct str id; /* first: a shutdown event has it at the top, the others under "server" */
+	/* The server's id.  A shutdown event has it at the top level, the other events under
+	 * "server". */
+	struct str id;
 	struct str acc;
 	int64_t conns, leafnodes;
 };
@@ -253,7 +261,9 @@ server_reports_counts(const struct worker *w)
 
 /* ---- relayed requests ---- */
 
-/* The reply subject holds the way back, sealed so that nobody can publish into an account at will. */
+/* Forwards a client's request about its account to the other servers.  The new reply subject holds
+ * the account's number and the client's reply subject, with a keyed hash so that nobody can forge
+ * one to publish into an account. */
 void
 server_reports_relay(struct worker *w, const struct account *a, const char *what, struct str reply,
     struct str body)
@@ -303,7 +313,9 @@ take(struct worker *w, enum topic topic, struct str subject, struct str payload)
 		take_report(c, payload, topic == SHUTDOWN || topic == LAMEDUCK);
 }
 
-struct passed { /* a message that has arrived on another worker */
+/* A copy of the payload of another server's system message, which the worker that received it
+ * passes to ROUTE_WORKER for handling. */
+struct passed {
 	size_t n;
 	char payload[];
 };

@@ -10,15 +10,19 @@
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/worker/helpers.h"
 
-/* It visits all workers twice: to list the account's clients, and to close the newest. */
+/* The work of closing an account's clients beyond its connection limit.  It visits all workers
+ * twice: to list the account's clients, and then to close the newest. */
 struct sweep {
-	struct helper_job job; /* first */
+	struct helper_job job; /* must be first, for casts */
 	struct account *account;
 	struct buf cids;
-	uint64_t close_from; /* a cid; 0 in the first round */
+	/* Clients with this connection id or a higher one are closed; 0 while the ids are still
+	 * being collected. */
+	uint64_t close_from;
 };
 
-/* Negative: none. */
+/* The account's maximum number of connections, from its JWT or else the configuration.  Negative:
+ * no limit. */
 static int64_t
 connection_limit(struct worker *w, const struct account *a)
 {
@@ -48,7 +52,8 @@ newest_first(const void *a, const void *b)
 	return ((x < y) - (x > y));
 }
 
-/* False: nobody has to go. */
+/* Chooses the newest connections beyond the account's limit: those with ids from s->close_from on
+ * are to be closed.  False: there are none. */
 static bool
 choose_newest(struct sweep *s, struct worker *w)
 {
@@ -71,7 +76,8 @@ visit_clients(struct sweep *s, struct worker *w)
 		if (c == NULL || c->account != s->account || c->listener == LISTENER_LEAF)
 			continue;
 		if (s->close_from == 0)
-			(void)buf_add(&s->cids, &c->cid, sizeof(c->cid)); /* or at the next report */
+			/* Without memory, this client is left for the next check of the limit. */
+			(void)buf_add(&s->cids, &c->cid, sizeof(c->cid));
 		else if (c->cid >= s->close_from)
 			auth_limit(c);
 	}
@@ -102,7 +108,8 @@ sweep_step(struct helper_job *job, struct worker *w)
 	sweep_free(job);
 }
 
-/* One sweep at a time: reports that arrive during it cause one more. */
+/* Starts a pass over the workers that closes the account's connections above its limit.  If a pass
+ * is running, one more follows it instead. */
 static void
 sweep_start(struct worker *w, struct account *a)
 {

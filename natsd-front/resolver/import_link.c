@@ -19,14 +19,16 @@
 
 struct linked {
 	struct entry *exporter;
-	struct claimed *claimed; /* the exporter's; held */
+	struct claimed *claimed; /* a counted reference to the exporting account's JWT claims */
 	struct account_settings settings;
 	const struct access_export *export;
 	struct access_import import;
 };
 
 struct links {
-	struct links *older; /* that workers may still use */
+	/* The previous version of the account's resolved imports, kept while workers may still use
+	 * it. */
+	struct links *older;
 	struct access *memory;
 	struct imports *imports;
 	struct account_settings settings;
@@ -63,7 +65,8 @@ entry_free_imports(struct entry *e)
 
 /* ---- who may import what ---- */
 
-/* The exports of a valid claim do not contain one another. */
+/* Finds the account's service or stream export that covers `subject`, or NULL.  The first match
+ * will do, since in a valid JWT no export contains another. */
 static const struct access_export *
 find_export(const struct claimed *c, bool service, struct str subject)
 {
@@ -111,7 +114,9 @@ is_authorized(struct entry *e, const struct linked *l, struct str subject, const
 	return (str_eq(str_cut(&subject, '.'), str_of(e->name)));
 }
 
-/* Whether the imports in effect lead from `at` back to the importer. */
+/* Detects an import cycle: whether account `at` imports `subject` from `importer`, directly or
+ * through other accounts.  Follows service imports if `service`, else stream imports.  A chain of
+ * CYCLE_DEPTH_MAX imports counts as a cycle. */
 static bool
 leads_back(const struct entry *importer, struct entry *at, bool service, struct str subject,
     unsigned depth)
@@ -156,7 +161,8 @@ check_fit(struct entry *e, const struct links *all, const struct linked *l, stru
 	return (0);
 }
 
-/* NULL: it cannot take part in imports now. */
+/* The JWT claims of account `of`; NULL if they are missing, expired or from an untrusted operator.
+ * Also has the importer's imports resolved again when they expire. */
 static struct claimed *
 valid_claims(struct entry *importer, const struct entry *of)
 {
@@ -226,7 +232,8 @@ forwards_api(const struct entry *e)
 	return (imports_forward_api(&e->resolver->settings->o));
 }
 
-/* NULL: no memory. */
+/* Builds the account's imports from its JWT claims, by resolving each against the exporting
+ * account.  NULL: no memory. */
 static struct links *
 links_new(struct entry *e, struct claimed *c)
 {
@@ -286,7 +293,8 @@ resolve_pending_imports(struct resolver *r)
 {
 	struct entry *e;
 
-	/* Exporters last: when the workers have confirmed theirs, their importers are done too. */
+	/* Update the accounts that others import from last.  Once the workers have confirmed such
+	 * an account's update, they have then applied those of its importers too. */
 	TAILQ_FOREACH(e, &r->busy, link)
 		if (!e->imported)
 			entry_resolve_imports(e);

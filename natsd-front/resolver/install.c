@@ -20,7 +20,8 @@ struct promised {
 	int64_t memory_left, store_left;
 };
 
-/* Subtracts a limit, unless *left is already negative, so that it cannot overflow. */
+/* Subtracts an account's JetStream storage limit, if positive, from the bytes still available,
+ * *left.  Does nothing once *left is negative, to avoid an overflow. */
 static void
 take_from(int64_t *left, int64_t limit)
 {
@@ -213,8 +214,9 @@ trim_connections(struct entry *e)
 	buf_free(&e->cids);
 }
 
-/* natsd-js has found streams of this account.  Its limits may have been refused before that was
- * known, and are then applied again. */
+/* Loads an account for which natsd-js has found stored streams.  If the account was denied
+ * JetStream because its limits exceed the server's, its JWT is installed again: an account with
+ * streams gets its limits regardless. */
 static void
 want_for_jetstream(struct resolver *r, struct str name)
 {

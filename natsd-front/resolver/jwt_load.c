@@ -1,4 +1,5 @@
-/* Finding an account's JWT: in the store, then in the directory and at other servers, or by URL. */
+/* Finds an account's JWT.  If it is not in memory, a URL resolver fetches it by HTTP; a resolver
+ * with a JWT directory reads it from there, or else asks the other servers. */
 #include "config.h"
 
 #include <stdio.h>
@@ -6,8 +7,10 @@
 #include "natsd-front/request/claims.h"
 #include "natsd-front/resolver/resolver_priv.h"
 
-#define FETCHES_MAX 1024u	     /* at once; clients choose which accounts are looked for */
-#define REFETCH_NS (NS_PER_S * 9 / 10) /* at the earliest, for an account that is known */
+/* Most account JWTs that are fetched at once.  A limit is needed, since any client can cause a
+ * fetch by naming an account. */
+#define FETCHES_MAX 1024u
+#define REFETCH_NS (NS_PER_S * 9 / 10) /* least time between two fetches of a known account's JWT */
 
 struct entry *
 load_want(struct resolver *r, struct str name)
@@ -36,7 +39,8 @@ is_settled(const struct entry *e)
 	return (is_usable(e) && !e->inherited);
 }
 
-/* Without a system account, nobody could push its JWT. */
+/* If `e` is the system account and has no JWT yet, installs provisional claims for it.  JWTs are
+ * pushed through the system account, so its own could otherwise never arrive. */
 void
 load_bootstrap(struct entry *e)
 {
@@ -167,7 +171,8 @@ load_step(struct entry *e)
 	bool wanted = e->wanted;
 
 	e->wanted = false;
-	if (e->fetching && e->http == NULL && is_usable(e)) /* it was pushed meanwhile */
+	/* The JWT was pushed to this server during the fetch. */
+	if (e->fetching && e->http == NULL && is_usable(e))
 		finish(e, NULL);
 	if (e->fetching && e->http == NULL && age > r->o->resolver_timeout)
 		finish(e, "fetching jwt timed out");
@@ -178,8 +183,10 @@ load_step(struct entry *e)
 	if (is_settled(e) || r->o->resolver <= RESOLVER_MEMORY ||
 	    (e->account != NULL && age < REFETCH_NS))
 		return;
+	/* If too many fetches are running, retry later only if the server itself needs the JWT; a
+	 * client has to ask again. */
 	if (r->fetches < FETCHES_MAX)
 		fetch(r, e);
-	else /* the server tries again for its own needs; a client has to do that itself */
+	else
 		e->wanted = e->waiting == NULL || e->imported;
 }

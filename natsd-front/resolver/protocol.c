@@ -9,8 +9,8 @@
 
 /* A request to delete accounts, which are handled one after the other. */
 struct deletion {
-	/* stands in for the client's request, `errand`, in each request to the keeper, so that the
-	 * callback finds this struct; must be first */
+	/* A dummy request, passed to keeper_ask() in place of the client's real one (`errand`).
+	 * The callback casts it to this struct, so it must be first. */
 	struct errand proxy;
 	struct errand *errand;
 	struct arena arena;

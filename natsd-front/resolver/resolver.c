@@ -259,7 +259,9 @@ resolver_new(const struct resolver_setup *setup, const struct settings *s, struc
 	err_set(e, "no memory for the account resolver");
 	if (r == NULL)
 		return (NULL);
-	/* tick about twice per interval, since a single tick may come too early */
+	/* A tick syncs the JWTs with other servers only if a whole resolver_interval has passed.
+	 * With one tick per interval, a slightly early one would double the wait, so tick at just
+	 * over half the interval. */
 	if (ms > 0 && ms < 1000)
 		tick = (struct timeval){ .tv_usec = ms * 505 };
 	r->setup = *setup;

@@ -41,7 +41,8 @@ void resolver_free(struct resolver *); /* after the workers have ended; NULL is 
 /* resolver_reload - switches to new settings; call it after they were sent to the workers. */
 void resolver_reload(struct resolver *, const struct settings *);
 
-/* resolver_keeper - a socket to a new keeper process; takes it over. */
+/* resolver_keeper - connects the resolver to a new natsd-keeper process, and sends the unanswered
+ * requests again.  Takes ownership of the socket `fd`. */
 void resolver_keeper(struct resolver *, int fd);
 
 /* These handle messages from the workers: a request to the resolver (LOCAL_ERRAND), and a report on

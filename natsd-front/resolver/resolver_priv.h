@@ -50,7 +50,8 @@ struct entry {
 	struct account *account; /* NULL until a JWT is first put into effect */
 	/* changes of this account that workers have yet to confirm, counted once per worker */
 	unsigned reviews;
-	/* array of uint64_t: its connections' ids, if they exceed its limit */
+	/* The ids (uint64_t) of the account's connections, collected from the workers when the
+	 * account exceeds its connection limit, so that the newest can be closed. */
 	struct buf cids;
 	struct mono js_until;	 /* deadline for natsd-js to confirm new limits; 0: no wait */
 	/* natsd-js has asked for this account because it found its streams, or serves it already */
@@ -80,7 +81,8 @@ struct resolver {
 
 	/* running scans of the stored JWTs; requests wait in `held` meanwhile */
 	unsigned scans;
-	struct helper_job *held, **held_end; /* requests that wait for a scan, oldest first */
+	/* Requests that wait until the scans of the stored JWTs have ended, oldest first. */
+	struct helper_job *held, **held_end;
 	int64_t stored, saving;		    /* counts of JWTs: stored, and new ones being saved */
 	uint8_t hash[STORE_HASH_BYTES];	    /* XOR of the SHA-256 digests of the stored JWTs */
 	struct mono synced, warned;
@@ -125,8 +127,8 @@ void load_found(struct entry *, struct str token);
 /* Tests whether the resolver's URL answers, and calls resolver_scanned() later. */
 int load_probe(struct resolver *, struct err *);
 
-/* install.c.  These put a JWT into effect.  They return 0, or -1 if the account keeps its
- * claims. */
+/* install_token (install.c) - verifies an account JWT and puts it into effect.  Returns 0, or -1 if
+ * that fails and the account keeps its present claims. */
 int install_token(struct entry *, struct str token, struct err *);
 /* Puts parsed claims into effect for the account, and takes over the caller's reference to them. */
 int install(struct entry *, struct claimed *, struct err *);
@@ -134,11 +136,19 @@ int install(struct entry *, struct claimed *, struct err *);
 void install_stored(struct entry *);
 void uninstall(struct entry *);
 
-/* import_link.c.  These resolve an account's imports against the exports of other accounts. */
+/*
+ * entry_claims_changed - after an account's JWT has changed: marks its imports, and those of
+ * accounts that import from it, as outdated, and starts loading the accounts from which it imports.
+ *
+ * entry_imports_outdated - marks one account's imports as outdated.
+ *
+ * entry_resolve_imports - if they are, matches them to the other accounts' exports again.
+ */
 void entry_claims_changed(struct entry *);
 void entry_imports_outdated(struct entry *);
 void entry_resolve_imports(struct entry *);
-/* resolves the imports, where that is due, of all accounts with work under way */
+/* Matches imports to exports again, for each account in the resolver's `busy` list whose imports
+ * are outdated. */
 void resolve_pending_imports(struct resolver *);
 bool entry_awaits_exporter(const struct entry *); /* an account that it imports from is still being loaded */
 void entry_free_old_imports(struct entry *);
@@ -157,9 +167,11 @@ store_done store_log_failure;
 /* updates.c.  updates_restore reads the updated JWTs that earlier fronts left in shared memory.
  * Like updates_note, it returns 0, or -1 on error. */
 int updates_restore(struct resolver *, struct err *);
-/* Keeps an updated JWT for the next front; an empty token removes it. */
+/* Saves an account's updated JWT in memory that outlives this process, so that the next front has
+ * the update too.  An empty token removes the saved JWT.  Returns 0, or -1 without memory. */
 int updates_note(struct entry *, struct str token, struct err *);
-/* The newer of `token` and the entry's `update`; the update if both are of the same age. */
+/* Returns the more recently issued of two JWTs of the account: `token`, and the one pushed to this
+ * server (entry.update), if any.  The pushed one wins a tie. */
 struct str updates_latest(const struct entry *, struct str token);
 
 /*

@@ -1,4 +1,6 @@
-/* The stored JWTs: a copy of the directory, or the preloads of a memory resolver. */
+/* Keeps the resolver's stored account JWTs in memory, and saves and expires them.  They are a copy
+ * of the JWT directory on disk or, for a memory resolver, start as the configuration's
+ * resolver_preload. */
 #include "config.h"
 
 #include <sodium.h>
@@ -154,8 +156,8 @@ store_save(struct entry *e, const struct jwt *jwt, store_done *done, struct erra
 	struct resolver *r = e->resolver;
 	struct err why;
 
-	/* The new JWT is compared with the one in use here; the keeper also compares it with its
-	 * files. */
+	/* Refuse a JWT that is older than the one in use or than the account's deletion.
+	 * natsd-keeper repeats this check against the JWT files. */
 	if (trust_check_newer(r->settings->trust, jwt, c == NULL ? STR_NONE : c->claims.jwt.token,
 	    str_of(e->deletion), &why) != 0)
 		done(e, errand, why.text);
@@ -285,7 +287,8 @@ on_scanned(struct entry *system, struct errand *errand, const char *failure)
 	if (failure == NULL && system->resolver->scans == 1)
 		sweep(system->resolver);
 	preload(system->resolver);
-	/* The keeper answers in order, so this ends after the preloads are written. */
+	/* This read is only a barrier: the keeper answers in order, so on_preloaded() runs after
+	 * the JWTs of resolver_preload are written. */
 	keeper_ask(system, KEEP_READ, STR_NONE, on_preloaded, NULL);
 }
 

@@ -10,8 +10,8 @@
 
 /* bytes that may wait for natsd-js; nats-server's default for max_buffered_size */
 #define LINK_BUFFER_BYTES ((size_t)128 << 20)
-/* bytes beyond LINK_BUFFER_BYTES; each account may use an eighth, so none can shut out the
- * others */
+/* Extra bytes of messages that may wait for natsd-js once the normal limit, LINK_BUFFER_BYTES, is
+ * reached.  Each account may use an eighth of them, so that none can shut out the others. */
 #define RESERVE_BYTES ((size_t)64 << 20)
 
 /* admission_grants - whether the message may be queued.  One that finds no room is counted as

@@ -13,7 +13,9 @@
 struct msg_trace;
 struct worker;
 
-struct dry_runs { /* the open dry runs on one ring to natsd-js; zeroed: none */
+/* The message traces that wait for natsd-js to say what a stream would do with their message (a dry
+ * run).  There is one struct per ring; zeroed, it is empty. */
+struct dry_runs {
 	struct id_table traces; /* the traces that wait, by the serial number of their dry run */
 	uint64_t asked, answered;
 };
@@ -22,11 +24,12 @@ struct dry_runs { /* the open dry runs on one ring to natsd-js; zeroed: none */
  * reply.  If that fails, the trace lacks the stream's entry. */
 void dry_run_ask(struct dry_runs *, struct ring_out *, const struct frame_msg *, struct msg_trace *);
 
-/* dry_run_answer - takes a reply of natsd-js, which completes its trace and all older ones.  A
- * repeated reply is ignored. */
+/* dry_run_answer - adds to a message trace natsd-js's reply about what a stream would do with the
+ * message.  That trace and all older ones then stop waiting.  A repeated reply is ignored. */
 void dry_run_answer(struct dry_runs *, struct worker *, const struct frame_traced *);
 
-/* dry_runs_end - completes the waiting traces without natsd-js's replies. */
+/* dry_runs_end - completes all message traces that still wait for natsd-js to say what a stream
+ * would do with their message.  They go without that information. */
 void dry_runs_end(struct dry_runs *, struct worker *);
 void dry_runs_free(struct dry_runs *); /* the waiting traces are dropped */
 

@@ -41,7 +41,8 @@ struct cluster_server {
 	char gateway_url[LINK_ADDRESS_MAX], leaf_url[LINK_ADDRESS_MAX]; /* may be empty */
 };
 
-/* What gateways and leaf nodes need of routes.  Each function is optional. */
+/* Callbacks by which the gateway and leaf node code learns of events on routes, and adds to their
+ * INFO.  Each may be NULL. */
 struct cluster_observer {
 	struct cluster_observer *next;
 	void (*write_info)(void *ctx, struct json_out *); /* adds keys to our INFO */
@@ -54,8 +55,11 @@ struct cluster_observer {
 };
 
 /*
- * cluster_new - call before the sandbox and the threads start.  NULL: err has the reason.
- * cluster_free - call after the threads have ended, and before the worker is freed.
+ * cluster_new - creates the state for this server's routes.  Call it before the sandbox and the
+ * threads start.  NULL: err has the reason.
+ *
+ * cluster_free - frees that state.  Call it after the threads have ended, and before the worker
+ * given to cluster_new is freed.
  */
 struct cluster *cluster_new(struct worker *, struct err *);
 void cluster_free(struct cluster *);
@@ -95,7 +99,8 @@ void cluster_report_add(struct route_report *all, uint32_t n, struct route_repor
 uint32_t cluster_report_finish(struct route_report *all, uint32_t n);
 void cluster_report_free(struct route_report *, uint32_t n);
 
-/* cluster_of - NULL except on ROUTE_WORKER.  The functions below need the result. */
+/* cluster_of - returns the state of the cluster's routes, which the functions below take.  NULL on
+ * any worker but ROUTE_WORKER, which manages that state. */
 struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_lame_duck(struct cluster *);

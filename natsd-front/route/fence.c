@@ -2,13 +2,13 @@
  * Keeps messages on the system account's route from overtaking the other routes to the same server,
  * which may run on other workers.
  *
- * The reply that a stream exists travels on the system account's route, but the stream's
- * subscriptions on another one.  So a message on the system account's route, unless it is Raft's,
- * is neither written nor parsed until each of those routes has passed a fence: it has written its
- * output, and parsed one more read.  One fence serves all messages that waited when it was set.  A
- * route that has nothing to write or parse is not asked, so idle workers stay asleep.  Raft's
- * messages wait behind the others, so a route with a backlog of messages passes without finishing
- * it.
+ * For example, the reply that a stream exists travels on the system account's route, and must not
+ * arrive before the stream's subscriptions, which travel on another.  So a message on the system
+ * account's route, unless it is Raft's, is neither written nor parsed until each other route has
+ * written its output and parsed one more read of its socket.  That wait is a *fence*, and serves
+ * all messages that were waiting when it began.  A route with nothing to write or parse is not
+ * asked, so idle workers stay asleep.  A route with a backlog need not finish it, since a long wait
+ * would also delay the Raft messages queued behind the held ones.
  */
 #include "config.h"
 
@@ -88,9 +88,9 @@ has_records(const struct worker *w)
 }
 
 /*
- * Whether a route of another worker has nothing to write or parse.  owner->rests (the worker is
- * between turns) is read last: whatever it took from the socket, the queued lines or a ring before
- * the other tests is then finished.
+ * Whether a route of another worker has nothing to write or parse.  That worker may still be
+ * handling data that it has taken from its socket or queues.  So after finding those empty, and
+ * only then, check that it is between turns (owner->rests).
  */
 static bool
 is_idle(struct route *r, bool with_input)
@@ -140,9 +140,9 @@ lift_if_passed(struct route *r)
 /* ---- the routes that the system account's route waits for ---- */
 
 /*
- * Parses the route's buffered input, and reads its socket once for each time that the system
- * account's route waits for it.  The route gets the work budget of a whole turn, whatever the
- * worker's other connections have used.
+ * Handles the route's pending input now, so that messages waiting on the system account's route do
+ * not overtake it.  Parses what is buffered, and reads the socket at most once for each such wait.
+ * The worker's per-turn work limits are reset first, in case other connections have used them up.
  */
 static void
 parse_ahead(struct route *r)
@@ -163,8 +163,8 @@ parse_ahead(struct route *r)
 }
 
 /*
- * After parse_ahead(): whether the route's messages have used up the turn's budget, or wait for a
- * full ring.
+ * Whether parsing of the route's input has stopped because of load: the worker has reached its
+ * limit of deliveries per turn, or a message waits for room in a ring.
  */
 static bool
 has_backlog(const struct conn *c)
@@ -173,9 +173,13 @@ has_backlog(const struct conn *c)
 }
 
 /*
- * Parses and flushes the route, then tells ROUTE_WORKER that the system account's route need not
- * wait for it any more.  While the connection is in a wait list (c->at), it has unparsed input or
- * may not parse, and a later turn tries again.  Even a busy one leaves the lists between two reads.
+ * Parses this route's input and writes its output, which messages on the system account's route
+ * must not overtake.  Then tells ROUTE_WORKER that those messages need not wait for this route any
+ * more.
+ *
+ * If input is left or cannot be parsed now, a later turn tries again; a backlog of messages,
+ * however, is not waited for.  Steady traffic cannot prolong the wait for ever, since there is no
+ * input left between two reads of the socket.
  */
 static void
 try_to_pass(struct route *r)
@@ -185,8 +189,10 @@ try_to_pass(struct route *r)
 
 	parse_ahead(r);
 	/*
-	 * Input has stopped for a hand-over.  Report the route as caught up anyway, since Raft's
-	 * announcement of that pause may be waiting on the system account's route.
+	 * The system account's route holds its traffic back until this route's input is parsed.
+	 * Once a hand-over has stopped all reading, that cannot happen, so end the wait anyway.
+	 * The held traffic may include the Raft message that warns other servers of the hand-over's
+	 * pause.
 	 */
 	if (w->retire.step == RETIRE_INPUT) {
 		r->cluster->is_pausing = true;

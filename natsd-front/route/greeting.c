@@ -1,4 +1,5 @@
-/* CONNECT and INFO on a route: login, the cluster's name, compression, and news of other servers. */
+/* Sends and handles CONNECT and INFO on a route: checks the login, agrees on the cluster's name and
+ * on compression, and learns of other servers. */
 #include "config.h"
 
 #include <stdio.h>
@@ -28,7 +29,7 @@ write_ip(struct json_out *j, struct str host, int64_t port)
 	json_kstr(j, "ip", str_of(url));
 }
 
-/* What CONNECT and INFO have in common. */
+/* Writes the JSON members that a route's CONNECT and INFO both have. */
 static void
 write_traits(struct json_out *j, const struct options *o)
 {

@@ -154,7 +154,8 @@ post_forget(struct route *r, struct account *a)
 	links_unlock(r->cluster->links);
 }
 
-/* Pauses the route's input until ROUTE_WORKER clears POST_WAITS. */
+/* Asks ROUTE_WORKER, the worker that manages the cluster, to handle the POST_* bits in `post`.  The
+ * route's input is paused until it has done so and cleared POST_WAITS. */
 static void
 wait_for_cluster(struct route *r, unsigned post)
 {
@@ -249,8 +250,9 @@ route_collect(void *cluster, struct worker *w)
 }
 
 /*
- * Drops the route's subscriptions in the accounts of route_mail.forgotten.  POST_FORGET is cleared
- * only at the end, since a new dedicated route waits for that.
+ * Drops this pooled route's subscriptions in the accounts that have got a dedicated route, which
+ * route_mail.forgotten lists.  POST_FORGET is cleared only when all are dropped, since the
+ * dedicated route's input stays paused until then.
  */
 static void
 forget_accounts(struct route *r, struct worker *w)
@@ -277,7 +279,8 @@ static void
 obey(struct route *r, struct worker *w)
 {
 	/*
-	 * Read before send_lines(), so that the PING follows all lines queued before the request.
+	 * POST_CONFIRM requests a PING after all lines queued so far.  Test it before send_lines():
+	 * a request that comes later may concern lines that are still unsent.
 	 */
 	bool confirms = route_has(r, POST_CONFIRM);
 	struct conn *c = route_conn(r);
@@ -344,9 +347,9 @@ take_arrival(struct cluster *cl, const struct worker *w, struct local_move *m)
 }
 
 /*
- * Starts serving a route that has moved here; `former` are the settings it had on ROUTE_WORKER.
- * This worker may be a reload ahead of those, or behind them, in which case it applies that reload
- * later.
+ * Starts serving a route that has moved to this worker from ROUTE_WORKER, where it had the settings
+ * `former`.  Workers apply a reload at different times, so this worker's settings may be newer or
+ * older than `former`; the route is switched to them in either case.
  */
 static void
 settle(struct route *r, struct conn *c, const struct settings *former)
@@ -365,7 +368,9 @@ settle(struct route *r, struct conn *c, const struct settings *former)
 		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
 	send_lines(r);
 	route_begin_traffic(r);
-	w->hooks->drain(w); /* draining the rings ends the input pause that conn_arrive() set */
+	/* After a move to this worker, the route's input stays paused until the worker has read its
+	 * rings, so read them now. */
+	w->hooks->drain(w);
 }
 
 static void

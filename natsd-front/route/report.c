@@ -141,7 +141,8 @@ cluster_report_free(struct route_report *all, uint32_t n)
 	free(all);
 }
 
-/* Appends a gap unless its server is listed already: several URLs may lead to one server. */
+/* Adds a server to `gaps`, the list of those to which routes are missing, unless its id is listed
+ * already: several URLs may lead to one server. */
 static int
 add_gap(struct buf *gaps, const char *where, const char *id)
 {

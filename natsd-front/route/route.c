@@ -1,4 +1,5 @@
-/* A route as a link: subscriptions and messages, its start, reloads and its end. */
+/* Creates, reloads and ends a route connection, and handles the subscriptions and messages on
+ * it. */
 #include "config.h"
 
 #include <stdlib.h>

@@ -45,8 +45,8 @@ enum route_post_bit {
 	POST_FORGET = 1 << 3,	/* drop the subscriptions of the accounts in route_mail.forgotten */
 	POST_FENCE = 1 << 4,
 	/*
-	 * Close the route with the reason in route.verdict, unless it has ended.  The bit is never
-	 * cleared, and another route may take the slot.
+	 * Close the route, unless it has ended already; route.verdict holds the reason.  The bit is
+	 * never cleared.  Once it is set, a new route may take this one's place in the route pool.
 	 */
 	POST_CLOSED = 1 << 5,
 	/* Send a PING after the queued lines.  The PONG clears the bit (withdrawal.c). */
@@ -65,26 +65,33 @@ enum route_post_bit {
 };
 
 /*
- * Makes the system account's route wait until the other routes to its server have caught up
- * (fence.c).
+ * State that keeps messages on the system account's route from overtaking those on the other routes
+ * to the same server.  The system account's route waits while the others write their output and
+ * parse their input (fence.c).
  */
 struct fence {
-	/* Used on the system account's route: */
+	/* The members up to output_bytes are used only on the system account's route, which is the
+	 * one that waits for the other routes to its server. */
 
 	/*
-	 * is_set: a wait for the other routes (a fence) is in progress.  is_wanted: later messages
-	 * need another one.
+	 * is_set: this route is waiting for the other routes to the same server to catch up.
+	 * is_wanted: messages that came after that wait began need a further wait.
 	 */
 	bool is_set, is_wanted;
 	/*
-	 * Whether input is paused until the current wait for the other routes ends (covers_input),
-	 * or until the next one does (input_waits).
+	 * To keep messages in order, the system account's route pauses its input and waits for the
+	 * other routes to the same server to parse theirs.  covers_input: the current wait began
+	 * after the input was paused, so its end resumes the input.  input_waits: the input is
+	 * paused, and the wait for it has yet to begin.
 	 */
 	bool covers_input, input_waits;
-	/* Bytes of held output to release when the other routes have caught up; SIZE_MAX: all. */
+	/* The system account's route holds back output until the other routes to its server have
+	 * caught up.  This many bytes of it are released when the present wait ends; SIZE_MAX:
+	 * all. */
 	size_t output_bytes;
 
-	/* On a route that is waited for: its socket has been read since the wait began. */
+	/* The system account's route is waiting for this route to catch up, and this route has made
+	 * the one socket read that the wait requires. */
 	bool has_read;
 };
 
@@ -156,7 +163,9 @@ struct route MEMBERS(
 	KEPT(struct route_facts unchecked_facts, route.info)
 	KEPT(struct route_control unchecked_control, route.target)
 	TRANSIENT(struct route_mail unchecked_mail)
-	TRANSIENT(struct buf unchecked_news) /* the JSON of an INFO, which POST_INFO passes to ROUTE_WORKER */
+	/* The JSON of a received INFO, until the worker that manages the cluster (ROUTE_WORKER) has
+	 * handled it. */
+	TRANSIENT(struct buf unchecked_news)
 	/* Entries in cluster_roster.routes and member_roster.routes. */
 	DERIVED(LIST_ENTRY(route) in_cluster, in_member)
 	TRANSIENT(struct qsbr_head retire)
@@ -197,7 +206,9 @@ struct member_roster {
 
 struct member_control {
 	unsigned first_worker; /* the worker for pool slot 0; further routes go round robin */
-	bool is_spread;			  /* a route to this server has moved off ROUTE_WORKER */
+	/* Some route to this server has been given to a worker other than ROUTE_WORKER, on which
+	 * all routes start. */
+	bool is_spread;
 	struct mono grown;		  /* when its latest route was registered */
 	/* The server's client URLs, each followed by a line feed. */
 	struct buf urls[ROUTE_URL_KINDS];
@@ -266,8 +277,10 @@ struct cluster {
 	 */
 	struct cluster_permits *_Atomic permits;
 	/*
-	 * Input has stopped for a hand-over.  Routes then report that they have caught up (fence.c)
-	 * without parsing, so input that the system account's route has held back must stay paused.
+	 * The routes have stopped parsing for a hand-over.  To keep messages in order, the system
+	 * account's route pauses its input until the other routes to the same server have parsed
+	 * theirs (fence.c).  While this is set, the other routes report completion without having
+	 * parsed, so the paused input must not be resumed.
 	 */
 	atomic_bool is_pausing;
 	pthread_mutex_t urls_lock; /* each new client reads the URLs, so they do not share the lock of the links */
@@ -367,8 +380,8 @@ int member_inherit(struct route *, const struct link_info *, unsigned first_work
 /* ---- route.c ---- */
 
 /*
- * route_new - the target is NULL for an accepted socket.  On failure, closes the socket and returns
- * NULL.
+ * route_new - creates a route on the socket and begins its handshake.  The target is the dialled
+ * URL; NULL for an accepted socket.  On failure, closes the socket and returns NULL.
  */
 struct route *route_new(struct cluster *, const struct local_adopt *, struct target *);
 void route_remove(struct route *); /* unlists a route that has ended, and schedules its freeing */
@@ -383,11 +396,13 @@ struct route *route_next_of(const struct worker *, uint32_t *at);
  */
 struct account *route_account_for_interest(struct worker *, struct str name);
 void route_take_sub(struct route *, const struct link_sub *);
-void route_begin_traffic(struct route *); /* call once our interest has been sent on the route */
+/* route_begin_traffic - sends a first PING on a new route, if we dialled it and routes to that
+ * server are pooled.  Call it after our interest has been sent on the route. */
+void route_begin_traffic(struct route *);
 void route_reload(struct route *, const struct options *old);
 /*
- * route_review_subs - drops the subscriptions that our export permissions now forbid, and calls
- * link_report_subs().
+ * route_review_subs - drops the route's subscriptions that our export permissions now forbid.  Adds
+ * the rest to the server's interest counts, if another kind of link has begun to need them.
  */
 void route_review_subs(struct route *);
 void route_ended(struct route *, const struct worker *, enum reason);
@@ -403,8 +418,9 @@ void route_wake(const struct worker *by, unsigned worker);
 void route_post(struct route *, const struct worker *by, unsigned post);
 void route_close(struct route *, const struct worker *by, enum reason);
 /*
- * route_send_sub - writes the line, or queues it for the route's worker.  The caller holds
- * links_lock().
+ * route_send_sub - sends a subscribe or unsubscribe line, such as RS+ or RS-, on the route.  If the
+ * calling worker `by` may not write to the route now, the line is queued for the route's worker.
+ * The caller holds links_lock().
  */
 void route_send_sub(struct route *, const struct worker *by, const char *verb, const struct link_sub *);
 void route_collect(void *cluster, struct worker *);
@@ -422,7 +438,9 @@ void route_ping_since(struct route *, int64_t time);
 void route_forget_pooled(struct route *dedicated);
 void route_pass_info(struct route *, struct str json);
 void route_move(struct route *, unsigned to);
-void route_departs(struct worker *, const struct local_move *); /* for conn_kind.departs */
+/* route_departs - passes a route's connection to the worker that it is moving to, and wakes that
+ * worker. */
+void route_departs(struct worker *, const struct local_move *);
 
 /* ---- fence.c: on the route's worker ---- */
 
@@ -461,13 +479,18 @@ enum keeping route_keeping(const struct conn *);
 
 /* ---- announce_interest.c ---- */
 
-/* Any worker may call these two. */
+/* route_supports_origin - whether the route's server understands subscriptions that name this leaf
+ * cluster as their origin (LS+).
+ * announce_change - sends a change of our interest to the other servers of the cluster.
+ * Any worker may call both. */
 bool route_supports_origin(const struct route *, struct str leaf_cluster);
 void announce_change(void *cluster, const struct interest_change *);
 
 /*
- * Except for announce_exports(), the caller must have held links_lock() since the change of routes
- * or permissions that makes the call necessary.
+ * announce_account - sends the account's interest over the route.
+ *
+ * For this, announce_all() and announce_imports(), the caller must have held links_lock() since the
+ * change of routes or permissions that makes the call necessary.
  */
 void announce_account(struct route *, struct account *);
 void announce_all(struct route *); /* sends the interest of all accounts that the route carries */
@@ -508,8 +531,8 @@ struct target {
 	struct route *opening; /* the route dialled last, until its first PONG; else NULL */
 	int64_t failures;      /* consecutive failed attempts */
 	/*
-	 * The id by which routes refer to the target in a hand-over: in this front, and in the
-	 * previous one.
+	 * In a hand-over, a saved route names the URL that it was dialled from by this id.
+	 * `number` is the id in this front, and former_number the one in the previous front.
 	 */
 	uint64_t number, former_number;
 	enum gossip gossip;
@@ -527,7 +550,8 @@ struct target {
 void targets_configure(struct cluster *); /* adds and removes targets to match cluster.routes */
 void targets_discover(struct cluster *, const struct link_info *);
 void targets_wake(struct cluster *); /* dials each idle route URL whose server lacks a route */
-/* Call when the first INFO has given the server's id. */
+/* Records which server a dialled route URL has led to.  Call it when the route's first INFO has
+ * given the server's id. */
 void targets_route_answered(struct route *);
 void targets_route_works(struct route *);
 void targets_route_ended(struct route *);
@@ -541,8 +565,10 @@ const char *target_lost_server(const struct target *);
 const char *target_tls_name(const struct target *);
 
 /*
- * Saving and restoring the targets in a hand-over.
- * targets_unpack - 0; -1: err has the reason.
+ * These save and restore the targets (the route URLs that this server dials) in a hand-over.
+ *
+ * targets_unpack - restores one target.  Returns 0, or -1 and sets the error.
+ *
  * targets_inherited - finds a target by its number in the previous front; NULL: none.
  */
 void targets_pack(const struct cluster *, struct image_out *);

@@ -108,8 +108,9 @@ pack_greeting(const struct route *r, struct image_out *out)
 }
 
 /*
- * With out->fd == -1, the hand-over image is only measured, while the workers still run.  Only
- * ROUTE_WORKER may then read the handshake's data, so other workers estimate its size.
+ * Saves a route for a hand-over.  With out->fd == -1, only measures the size of the saved state,
+ * while the workers still run.  Only ROUTE_WORKER may then read the data from the route's
+ * handshake, so other workers estimate its size.
  */
 void
 route_pack(const struct conn *c, struct image_out *out)

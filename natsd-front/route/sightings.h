@@ -11,7 +11,7 @@
 
 struct sighting {
 	uint8_t address[LOOKUP_ADDRESS_BYTES];
-	char id[ROUTE_ID_MAX]; /* empty: nobody has answered there */
+	char id[ROUTE_ID_MAX]; /* id of the server that answered at `address`; empty: none has */
 };
 
 struct sightings { /* a zeroed struct is empty and ready for use */

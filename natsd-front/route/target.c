@@ -12,12 +12,13 @@
 /* Random delay, so that two servers that dial each other do not collide again. */
 #define JITTER_MS 100u
 /*
- * Dialling waits this long after the other server has added a route, so that it can complete the
- * pool.
+ * After the other server has opened a route to us, our own dialling waits this long, to let that
+ * server open the rest of the route pool.
  */
 #define YIELD_MS 300
 #define QUICK_RETRIES 3
-#define TARGETS_MAX 1024 /* with this many targets, newly discovered servers are ignored */
+/* With this many route URLs to dial, newly discovered servers are ignored. */
+#define TARGETS_MAX 1024
 
 enum need { NEED_NONE, NEED_FIRST_ROUTE, NEED_MORE_ROUTES };
 
@@ -39,8 +40,9 @@ need_of(const struct cluster *cl, const char *id)
 }
 
 /*
- * What the servers at the addresses of this URL's host name lack: nothing, a first route, or
- * further routes.  Returns the highest such value.
+ * A route URL's host name may lead to several servers.  Returns NEED_MORE_ROUTES if we have only
+ * some of the routes to one of them, else NEED_FIRST_ROUTE if we have no route to one, else
+ * NEED_NONE.
  */
 static enum need
 need_behind(const struct target *t)

@@ -1,4 +1,5 @@
-/* The addresses at which clients reach the servers of the cluster. */
+/* Keeps the lists of URLs at which clients reach the cluster's servers (connect_urls and
+ * ws_connect_urls in INFO), and announces changes to the clients. */
 #include "config.h"
 
 #include "common/text/address.h"
@@ -76,7 +77,9 @@ urls_update(struct cluster *cl)
 	if (!urls_collect(cl) || cl->w->stopping || cluster_control(cl)->lame || cl->links->is_inheriting)
 		return;
 	worker_say_main(cl->w, LOCAL_URLS, NULL, 0);
-	link_flush(&cl->w->main); /* a route may end after the turn's own flush of this ring */
+	/* Flush the ring to the main thread now: if a route's end has changed the URLs, this turn's
+	 * regular flush may be over already. */
+	link_flush(&cl->w->main);
 }
 
 void

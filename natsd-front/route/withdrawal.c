@@ -43,7 +43,9 @@ begin_round(struct cluster *cl)
 	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
 		if (route_facts(r)->member != NULL)
 			route_post(r, cl->w, POST_CONFIRM);
-	route_wake(cl->w, ROUTE_WORKER); /* without routes, no PONG would come to end the round */
+	/* Make sure that another turn checks whether all PINGs are answered: if there are no
+	 * routes, no PONG will wake this worker. */
+	route_wake(cl->w, ROUTE_WORKER);
 }
 
 static void

@@ -104,15 +104,18 @@ seal_probe(struct tls *t, struct buf *room)
 	return ((struct str){ (const char *)room->data, tls_record_bytes(room->data) });
 }
 
-/* Switches encryption from OpenSSL to our own layer.  The test record of seal_probe() uses up a
- * sequence number that the peer still expects, so the SSL object is freed even on failure. */
+/* Switches the encryption of output from OpenSSL to our own layer.  For that, OpenSSL encrypts a
+ * test record that is never sent.  Its sequence number is then ahead of what the peer expects, so
+ * the SSL object is unusable, and is freed even on failure. */
 static bool
 take_over_sealing(struct tls *t)
 {
 	struct tls_layer *l = t->layer;
 	struct buf room = BUF_INIT(PROBE_MAX);
 
-	SSL_set_msg_callback(t->ssl, NULL); /* the unsent test record must not be counted */
+	/* Stop counting OpenSSL's TLS records: the one that seal_probe() is about to encrypt is
+	 * never sent. */
+	SSL_set_msg_callback(t->ssl, NULL);
 	l->may_seal = tls_secret_continue(&l->out, seal_probe(t, &room));
 	SSL_free(t->ssl);
 	t->ssl = NULL;

@@ -15,10 +15,15 @@
 #include "natsd-front/tls/tls.h"
 
 /*
- * These three keep tls->layer, which must exist, in step with OpenSSL.
- * tls_follow_secret, tls_follow_message - for OpenSSL's key log and message callbacks.
- * tls_follow_established - call it after the handshake.  Frees the layer if that does not support
- * the cipher suite.
+ * While OpenSSL serves a connection, these record its secrets and sequence numbers in natsd's own
+ * record layer, tls->layer, which must exist.
+ *
+ * tls_follow_secret - takes the TLS 1.3 secrets from OpenSSL's key log callback.
+ *
+ * tls_follow_message - counts the records that OpenSSL's message callback reports.
+ *
+ * tls_follow_established - after the handshake, derives the keys if it is TLS 1.2.  Frees the layer
+ * if natsd does not implement the cipher suite.
  */
 void tls_follow_secret(const SSL *, const char *line);
 void tls_follow_message(struct tls *, bool is_ours, int type, struct str message);

@@ -137,7 +137,8 @@ take_input(struct tls_io *io, size_t n)
 	return (taken);
 }
 
-/* True: the buffer has at least the first n bytes of the record. */
+/* Moves input into l->buffer until that holds the first n bytes of the incoming TLS record.  False:
+ * more input is needed. */
 static bool
 fill_buffer(struct tls_layer *l, struct tls_io *io, size_t n)
 {

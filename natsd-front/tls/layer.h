@@ -27,8 +27,8 @@ struct tls_layer MEMBERS(
 	KEPT(uint8_t update_bytes, tls.update_bytes) /* bytes received of an incomplete KeyUpdate */
 	/* header bytes received of an incomplete NewSessionTicket */
 	KEPT(uint8_t ticket_head, tls_dial.ticket_head)
-	/* bytes of an incoming NewSessionTicket's body that are left to skip; while its header is
-	 * incomplete, the leading bytes of the length */
+	/* Bytes of an incoming NewSessionTicket's body that are left to skip.  While the message's
+	 * header is still arriving, its 3-byte length field is accumulated here. */
 	KEPT(uint32_t ticket_left, tls_dial.ticket_left)
 	KEPT(bool is_client, tls_dial)
 	TRANSIENT(uint8_t idle_records) /* consecutive records without application data */
@@ -47,8 +47,9 @@ enum tls_result tls_layer_open(struct tls_layer *, struct tls_io *, uint8_t *to,
 int tls_layer_seal(struct tls_layer *, struct str data, struct buf *out);
 void tls_layer_say_end(struct tls_layer *, struct buf *out);
 
-/* tls_layer_skip - follows input that OpenSSL decrypts, and keeps only an incomplete last record.
- * Returns 0, or -1 for invalid records or no memory, after which the layer can only be freed. */
+/* tls_layer_skip - tracks the record boundaries in input that OpenSSL decrypts instead of this
+ * layer.  Complete records are skipped; an incomplete last one is buffered.  Returns 0, or -1 for
+ * invalid records or no memory, after which the layer can only be freed. */
 int tls_layer_skip(struct tls_layer *, const uint8_t *p, size_t n);
 
 /*

@@ -12,7 +12,9 @@
 #include "natsd-front/tls/tls.h"
 
 #define NUMBER_BYTES 8U
-#define DROPPED_MAX 64U /* the longest record that tls_secret_continue accepts, in bytes */
+/* Most bytes of the test record that OpenSSL encrypts, but never sends, when natsd takes over a
+ * session's encryption (tls_secret_continue). */
+#define DROPPED_MAX 64U
 
 /* clang-format off */
 #define AES_128_1_2(id, name) { id, true, NUMBER_BYTES, name, 16 + TLS_IV_BYTES, EVP_aes_128_gcm, EVP_sha256 }

@@ -61,9 +61,10 @@ bool tls_secret_read(struct tls_secret *, const SSL *, const char *line, struct 
 bool tls_secrets_derive(struct tls_secret *client, struct tls_secret *server, const SSL *);
 
 /*
- * tls_secret_continue - lets the secret's next record take the sequence number and nonce of
- * `dropped`, a record that OpenSSL has encrypted and that must never be sent.  False: `dropped` has
- * another secret or number, or there is no memory; the secret is then wiped.
+ * tls_secret_continue - prepares the secret to take over encryption from OpenSSL.  `dropped` is a
+ * record that OpenSSL has encrypted.  Our next record reuses its sequence number and nonce, so
+ * `dropped` must never be sent.  False: it does not decrypt with this secret and sequence number,
+ * or there is no memory; the secret is then wiped.
  */
 bool tls_secret_continue(struct tls_secret *, struct str dropped);
 

@@ -15,7 +15,7 @@
 #define DAY_SECONDS 86400L
 #define TICKET_DAYS 7
 #define KEYS (TICKET_DAYS + 1)
-#define NAME_BYTES 16 /* fixed by OpenSSL */
+#define NAME_BYTES 16 /* length of a ticket key's name; fixed by OpenSSL */
 
 struct key {
 	unsigned char name[NAME_BYTES], cipher[32], mac[32];
@@ -28,7 +28,8 @@ struct tls_tickets {
 	struct key keys[KEYS]; /* by day, modulo KEYS */
 };
 
-/* NULL: no randomness. */
+/* Returns the session ticket key for `day`, generating it on first use.  NULL: the random generator
+ * has failed. */
 static const struct key *
 key_of_day(struct tls_tickets *t, time_t day)
 {
@@ -134,7 +135,8 @@ may_resume(SSL_SESSION *session)
 	return (time(NULL) < deadline);
 }
 
-/* A ticket that is not used leads to a full handshake.  Either way the client gets a new one. */
+/* OpenSSL's callback for a client's session ticket: decides whether to resume the session or make a
+ * full handshake.  Either way the client gets a new ticket. */
 static SSL_TICKET_RETURN
 on_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *name, size_t name_len,
     SSL_TICKET_STATUS status, void *arg)

@@ -42,7 +42,9 @@ struct ws_reader MEMBERS(
 	KEPT(z_stream *inflater, ws_input.inflates) /* NULL: the message is not compressed */
 	/* sum of the frame lengths of the present compressed message */
 	KEPT(uint64_t compressed, ws_input.announced)
-	KEPT(struct buf deflated, ws_input.deflated) /* what the inflater has consumed in earlier calls */
+	/* The compressed bytes of the present message that earlier reads have inflated.  After a
+	 * hand-over they are inflated again, to rebuild zlib's state. */
+	KEPT(struct buf deflated, ws_input.deflated)
 );
 
 struct ws_output {

@@ -41,8 +41,9 @@ is_found(const struct findings *found, const struct episode *e)
 	return (false);
 }
 
-/* Forgets the problems that the survey no longer lists.  If the survey is incomplete, those that
- * were logged are kept, so that no false end is logged. */
+/* Forgets the cases of problem `p` that the latest health survey no longer finds, and logs the end
+ * of those whose start was logged.  If the survey is incomplete, logged cases are kept, since they
+ * may still exist. */
 static void
 end_episodes(struct episode *episodes, enum problem p, const struct survey *s)
 {

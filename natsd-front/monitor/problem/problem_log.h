@@ -12,9 +12,12 @@ struct shared;
 struct worker;
 
 struct problem_log *problem_log_new(struct shared *); /* NULL: no memory */
-/* Call it after the helper threads have stopped.  NULL is fine. */
+/* problem_log_free - frees the state for logging problems; accepts NULL.  Call it after the helper
+ * threads have stopped. */
 void problem_log_free(struct problem_log *);
 
-void problem_log_tick(struct worker *); /* each worker calls it at each watchdog ping */
+/* problem_log_tick - on worker 0, starts a background check for server problems if one is due.
+ * Every worker calls it at each watchdog ping. */
+void problem_log_tick(struct worker *);
 
 #endif

@@ -42,7 +42,7 @@ struct finding {
 	uint64_t count;	    /* cases that this finding covers, such as the replicas on one server */
 };
 
-struct survey { /* zeroed, it is empty */
+struct survey { /* the problems that one check of the server has found; zeroed, it is empty */
 	struct arena memory; /* holds the strings of the findings */
 	struct findings {
 		struct finding listed[FINDINGS_MAX];
