@@ -25,7 +25,8 @@ mqtt_is_stalled(const struct worker *w)
 
 /* ---- settling ---- */
 
-/* NULL: the slot holds no open device between its CONNECT and its CONNACK. */
+/* The MQTT connection in this slot, if it is between its CONNECT and its CONNACK and is not
+ * closing; else NULL. */
 static struct conn *
 connecting_at(const struct worker *w, uint32_t slot)
 {
@@ -43,7 +44,8 @@ mqtt_retire(struct worker *w)
 	w->mqtt->discover_at = (struct mono){ 0 };
 }
 
-/* A device that is held back for reconnecting too often is not awaited. */
+/* Whether the worker's MQTT work in progress has ended, so that a hand-over can save its state.  It
+ * does not wait for a client whose CONNECT is being delayed for reconnecting too often. */
 bool
 mqtt_is_settled(const struct worker *w)
 {
@@ -144,7 +146,9 @@ start_brokers(struct shared *sh, const struct image_mqtt *r, struct err *e)
 	return (0);
 }
 
-/* *t NULL: its records are ignored.  They outlive an account that a reload has removed, and the system account has no streams. */
+/* Finds the MQTT state of account `id` on that worker.  Returns 0 or -1.  *t is NULL if the
+ * account's hand-over records are to be ignored: a reload has removed it, or it is the system
+ * account, which has no streams. */
 static int
 find_tenant(struct shared *sh, uint32_t worker, uint32_t id, struct mqtt_tenant **t, struct err *e)
 {

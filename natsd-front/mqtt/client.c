@@ -24,8 +24,12 @@
 #include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"
 
-#define HEADERS_ROOM 64 /* of max_payload, for the NATS headers that a plain message gets */
-#define PACKET_OVERHEAD (MQTT_HEAD_MAX + 2 + UINT16_MAX + 2) /* header, topic, identifier */
+/* The Maximum Packet Size told to MQTT 5.0 clients is this much below max_payload, to leave room
+ * for the NATS headers that the server adds. */
+#define HEADERS_ROOM 64
+/* Bytes by which a packet may exceed max_payload: the largest fixed header, topic and packet
+ * identifier. */
+#define PACKET_OVERHEAD (MQTT_HEAD_MAX + 2 + UINT16_MAX + 2)
 
 static struct mqtt_client *
 client_of(const struct conn *c)
@@ -52,7 +56,7 @@ write_capabilities(const struct mqtt_device *d, struct wr *out)
 		    .text = str_of(c->labels->client_id) });
 }
 
-/* A client may be silent for one and a half times its keep-alive. */
+/* Sets the deadline for the client's next input: 1.5 times its Keep Alive after its last input. */
 static void
 watch_keep_alive(struct conn *c)
 {
@@ -129,7 +133,8 @@ closing_code(const struct mqtt_device *d)
 	return (code != 0 ? code : MQTT_FAILED);
 }
 
-/* 3.1.1 explains only some refusals of CONNECT. */
+/* Tells a client why it is being closed, in CONNACK or, if it was already accepted, in DISCONNECT.
+ * MQTT 3.1.1 has codes only for some refusals of CONNECT, and otherwise gets no packet. */
 static void
 write_last_packet(const struct mqtt_device *d)
 {
@@ -164,7 +169,8 @@ on_end(struct conn *c)
 
 /* ---- CONNECT ---- */
 
-/* True: its session belongs to another worker, which gets the connection and parses the CONNECT again. */
+/* Moves the connection and returns true if the session of client `id` belongs to another worker.
+ * That worker parses the CONNECT again. */
 static bool
 goes_home(struct conn *c, struct str id)
 {
@@ -193,7 +199,8 @@ keep_client_id(struct conn *c, struct str id)
 	return (c->labels->client_id == NULL ? -1 : 0);
 }
 
-/* A password may hold NUL. */
+/* Copies a credential to the heap with its length, since a password may contain NUL.  -1: no
+ * memory. */
 static int
 copy_credential(struct json_text *to, struct str s)
 {
@@ -206,7 +213,8 @@ copy_credential(struct json_text *to, struct str s)
 	return (0);
 }
 
-/* The password also serves as token and as JWT. */
+/* Saves the CONNECT's user name and password for authentication.  The password also serves as the
+ * token and, if it looks like one, as the JWT. */
 static int
 keep_credentials(struct conn *c, const struct mqtt_connect *from)
 {
@@ -286,7 +294,8 @@ trace_packet(const struct conn *c, const struct mqtt_packet *p)
 		conn_log(c, LOG_LVL_TRACE, "<<- [%s pi=%u]", mqtt_type_name(p->type), p->id);
 }
 
-/* False: the connection is paused, and the packet has to be offered again. */
+/* Handles one packet from the client.  False: the connection is paused, and the caller must pass
+ * the packet again later. */
 static bool
 dispatch(struct mqtt_device *d, struct mqtt_packet *p)
 {
@@ -301,14 +310,17 @@ dispatch(struct mqtt_device *d, struct mqtt_packet *p)
 	return (true);
 }
 
-/* The time after which a client that a rate limit holds gets a PINGRESP; see on_timer(). */
+/* When to send the next unrequested PINGRESP to a client that a rate limit holds back: after half
+ * its keep-alive period.  Its PINGREQ may be stuck behind its messages, and without a reply it
+ * would disconnect. */
 static struct mono
 next_reassurance(const struct conn *c)
 {
 	return (mono_add_ms(c->worker->now, (int64_t)client_of(c)->keep_alive_s * 500));
 }
 
-/* Like dispatch(), under a rate limit. */
+/* Handles a packet from the client if its rate limit allows.  False: the packet has to wait, and
+ * the caller must pass it again later. */
 static bool
 dispatch_limited(struct mqtt_device *d, struct mqtt_packet *p)
 {
@@ -397,7 +409,7 @@ feed(struct conn *c, const uint8_t *data, size_t n, enum parser_end *end)
 
 /* ---- opening, and passing to the next front ---- */
 
-/* 0; -1: no memory. */
+/* Allocates the connection's MQTT client state, c->mqtt.  Returns 0, or -1 without memory. */
 static int
 make_device(struct conn *c)
 {
@@ -408,7 +420,9 @@ make_device(struct conn *c)
 	*client = (struct mqtt_client){ .conn = c,
 		.device = { .broker = &c->worker->mqtt->broker, .number = c->cid } };
 	c->mqtt = &client->device;
-	c->parser.connect_only = true; /* a reload does not judge it before its CONNECT */
+	/* Mark the connection as awaiting its CONNECT, so that a reload does not check its login
+	 * yet. */
+	c->parser.connect_only = true;
 	return (0);
 }
 
@@ -421,7 +435,8 @@ on_opened(struct conn *c)
 		auth_expect(c);
 }
 
-/* A connection that is about to move to its home has no device, and still holds its CONNECT. */
+/* Saves an MQTT connection for a hand-over.  One that is about to move to its session's worker has
+ * no MQTT state yet; its CONNECT is saved as unparsed input. */
 static void
 pack(const struct conn *c, struct image_out *out)
 {
@@ -528,7 +543,8 @@ on_timer(struct conn *c)
 		return;
 	}
 	if (throttle_is_behind(c)) {
-		/* Its PINGREQ may wait behind its messages, and it would give up on the server. */
+		/* Send a PINGRESP unasked.  The client's PINGREQ may be stuck behind its
+		 * rate-limited messages, and without a reply it would disconnect. */
 		mqtt_write_head(c->mqtt, MQTT_PINGRESP, STR_NONE, 0);
 		c->active_in = c->worker->now;
 		c->ping_at = next_reassurance(c);
@@ -569,7 +585,9 @@ on_reloaded(struct conn *c)
 {
 	if (c->mqtt == NULL || !c->mqtt->accepted)
 		return;
-	if (c->state == CONN_CLOSING && c->reason == REASON_CLIENT_CLOSED) /* its user has left the account */
+	/* The reload has closed the connection because its login no longer holds, as when its user
+	 * has moved to another account. */
+	if (c->state == CONN_CLOSING && c->reason == REASON_CLIENT_CLOSED)
 		c->mqtt->refusal = MQTT_NOT_AUTHORIZED;
 	(void)mqtt_enter(c->worker);
 	mqtt_device_reloaded(c->mqtt);

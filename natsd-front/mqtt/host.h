@@ -27,17 +27,18 @@ struct mqtt_agent {
 	struct conn conn;
 	struct mqtt_tenant *tenant;
 
-	/* A cache of the account's subject mappings (terms.c).  It is valid while the worker's
-	 * clock equals mapped_at and its settings are mapped_with. */
+	/* A cache of the account's settings, used for its subject mappings (terms.c).  Valid while
+	 * the worker's cached time still equals `mapped_at`, and worker->settings equals
+	 * `mapped_with`. */
 	struct account_settings limits;
 	struct claimed *claimed;
 	struct mono mapped_at;
 	const struct settings *mapped_with;
 
 	/*
-	 * A cache for checking that a session's owner still exists (terms.c).  By mqtt_hash_key()
-	 * of the user, it holds the configured users, or else the revocations in the account's JWT,
-	 * to which users_claimed is a reference.
+	 * A cache for checking that a session's user still exists (terms.c), keyed by
+	 * mqtt_hash_key() of the user.  It holds either the configured users, or the users that the
+	 * account's JWT revokes; users_claimed then holds a reference to that JWT.
 	 */
 	struct id_table users;
 	struct claimed *users_claimed;

@@ -17,7 +17,9 @@ struct mqtt_siblings {
 	/* topics with waiting retained messages (core/overwrite.c); `lock` guards both tables */
 	struct id_table contests;
 	atomic_bool has_contests;
-	_Atomic uint64_t last_version;	 /* the number of the latest retained message */
+	/* The last serial number given to a retained message; these numbers order such messages
+	 * across workers. */
+	_Atomic uint64_t last_version;
 	_Atomic size_t queued;		 /* sum of mqtt_queued_bytes() of all workers */
 	_Atomic int64_t unsent_since[]; /* by worker: when it queued its oldest retained message; 0: it has none */
 };

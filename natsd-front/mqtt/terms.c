@@ -22,7 +22,8 @@ mqtt_user_name(const struct mqtt_device *d)
 	return (o == NULL || o->user.n == 0 ? STR("") : (struct str){ o->user.p, o->user.n });
 }
 
-/* With users in the system account only, the others share a name that is made up at each start. */
+/* Whether the client has no user of its own.  If only the system account has users, all other
+ * clients share a guest user, whose name is generated anew at each start. */
 static bool
 is_anonymous(const struct conn *c)
 {
@@ -31,7 +32,8 @@ is_anonymous(const struct conn *c)
 	return (c->user == NULL || (a->guest && str_eq(c->user->name, a->no_auth_user)));
 }
 
-/* An auth callout issues a new key for each connection, so the name counts there. */
+/* Sets the hash that identifies the client's user, and the issue time of the user's JWT.  A user
+ * from an auth callout is identified by name, since its key is new for each connection. */
 void
 mqtt_identify(struct mqtt_device *d)
 {
@@ -64,7 +66,9 @@ mqtt_user_may(const struct mqtt_device *d, enum mqtt_right right, struct str sub
 	    permit_subscribe(c->permit, subject, STR_NONE));
 }
 
-/* With a response topic, the JetStream API would show a device the streams of all the others. */
+/* Whether the client may publish with this subject and reply subject.  Besides what permissions
+ * deny, MQTT's internal subjects are refused.  With mqtt_isolation so is the JetStream API, through
+ * which a client with a response topic could read other clients' data. */
 bool
 mqtt_user_is_admitted(struct mqtt_device *d, struct str subject, struct str reply)
 {
@@ -108,7 +112,8 @@ forget_users(struct mqtt_agent *a)
 	a->has_users = false;
 }
 
-/* 0; -1: no memory. */
+/* Enters the user revocations of the account's JWT into a->users.  Returns 0, or -1 without
+ * memory. */
 static int
 list_revocations(struct mqtt_agent *a)
 {
@@ -135,8 +140,9 @@ list_configured(struct mqtt_agent *a)
 	return (rc);
 }
 
-/* False: this server cannot tell.  An auth callout has users of its own, and on a server without
- * users sessions belong to nobody. */
+/* Fills a->users with the account's configured users or, with JWTs, its revoked ones, so that the
+ * owners of sessions can be checked.  False: no memory, or no such check is possible, because an
+ * auth callout may admit other users or the server has no users at all. */
 static bool
 list_users(struct mqtt_agent *a)
 {
@@ -152,7 +158,9 @@ list_users(struct mqtt_agent *a)
 	return (true);
 }
 
-/* A record of an earlier release does not say when its JWT was issued, which may be after the revocation. */
+/* Whether the account has revoked this user's JWT, which was issued at time `issued`.  A session
+ * saved by an earlier release lacks that time (0) and counts as not revoked, since its JWT may be
+ * newer than the revocation. */
 static bool
 is_revoked(const struct mqtt_agent *a, uint64_t user, int64_t issued)
 {
@@ -161,7 +169,9 @@ is_revoked(const struct mqtt_agent *a, uint64_t user, int64_t issued)
 	return (r != NULL && issued != 0 && r->until >= issued);
 }
 
-/* The other end of a leaf connection has users of its own. */
+/* Whether the user who owns a session still exists and is not revoked.  Without JWTs, the owner of
+ * a session saved by another server (`foreign`) is assumed to exist if leaf nodes are configured,
+ * since that server may have different users. */
 enum mqtt_standing
 mqtt_user_standing(struct mqtt_tenant *t, uint64_t user, int64_t issued, bool foreign)
 {

@@ -21,7 +21,8 @@ has_device(const struct mqtt_tenant *t)
 	return (false);
 }
 
-/* Any answer will do, so it asks for a record that does not exist. */
+/* Tests before a hand-over whether JetStream answers, in each account with a connected MQTT client.
+ * Any reply will do, so it asks for a session record that does not exist. */
 void
 mqtt_broker_probe(struct mqtt_broker *b)
 {
@@ -63,7 +64,7 @@ mqtt_broker_is_settled(const struct mqtt_broker *b)
 	return (true);
 }
 
-/* Returns how many it has closed. */
+/* Closes the client's connection and returns 1; returns 0 if `d` is NULL or closing already. */
 static uint32_t
 close_device(struct mqtt_device *d)
 {
@@ -88,14 +89,24 @@ mqtt_broker_close_unsettled(struct mqtt_broker *b)
 	return (n);
 }
 
-/* After the halt every session with a device is settled; before it, one that is not still counts for the size. */
+/* Whether the session is saved in a hand-over.  One with a client counts even while it waits for
+ * JetStream: that happens only before mqtt_broker_halt(), when the saved state is just being
+ * measured. */
 static bool
 is_kept(const struct mqtt_session *s)
 {
 	return (s->device != NULL || (s->calls == 0 && s->loaded && !s->foreign && s->left_ms != 0));
 }
 
-/* An open claim may have been lost, and the next sweep would find the Will again.  Of two such saves only one succeeds. */
+/*
+ * Deals with the Will of a session that is not handed to the next front.  A Will that is only in
+ * memory is published now.  One that is stored in JetStream is normally left for a later scan of
+ * the stored sessions to publish.
+ *
+ * If this server has already begun to rewrite the stored session without its Will (s->will_claim),
+ * the Will is published now too.  An unconfirmed write is then sent again: if it was lost, the scan
+ * would publish the Will a second time.  At most one of the two writes succeeds.
+ */
 static void
 give_up(struct mqtt_session *s)
 {
@@ -144,7 +155,9 @@ pack_filter(const struct mqtt_filter *f, const struct mqtt_packer *out)
 			    .ack_wait_ns = p->consumer.ack_wait_ns, .max_ack_pending = p->consumer.max_ack_pending });
 }
 
-/* A retained message that was asked for again would come as a reply, so the next broker has to ask once more. */
+/* Saves one list of a session's unfinished deliveries for the next front.  A retained message that
+ * was requested again is saved as not requested, since the next front would not get the reply and
+ * has to repeat the request. */
 static void
 pack_flights(const struct mqtt_session *s, const struct mqtt_flights *queue, enum image_mqtt_queue name, const struct mqtt_packer *out)
 {

@@ -30,7 +30,10 @@ needs_ledger(const struct mqtt_session *s, const struct mqtt_flight *f)
 	return (f->qos == 2 && f->part != NULL && s->expiry_s != 0);
 }
 
-/* Many at once, so that they share a write.  Dormant flights alone must not block the first. */
+/* Adds the packet identifiers of unsent QoS 2 deliveries to the session's stored list
+ * (qos2_ledger.h), many at once so that they share a write.  If nothing is in flight, the first
+ * delivery is added even to a full list.  Otherwise a list full of messages that JetStream has yet
+ * to redeliver would stop all sending. */
 static void
 list_waiting(struct mqtt_session *s)
 {
@@ -44,7 +47,9 @@ list_waiting(struct mqtt_session *s)
 	}
 }
 
-/* For the first waiting flight.  True: it has an identifier, which is stored if it has to be. */
+/* Gets a packet id for the first message in the session's send queue, and returns whether the
+ * message may be sent now.  For QoS 2 in a persistent session, the id must first be stored in
+ * JetStream. */
 static bool
 prepare(struct mqtt_session *s, struct mqtt_flight *f)
 {
@@ -67,7 +72,9 @@ mark_released(struct mqtt_session *s, struct mqtt_flight *f)
 		mqtt_flight_move(s, f, &s->sent);
 }
 
-/* MQTT 5.0 repeats a packet only after a reconnect.  A recalled PUBREL is no reason to repeat it. */
+/* Sends a PUBREL.  MQTT 5.0 allows repeating it only after a reconnect.  For older clients it is
+ * not repeated within a quarter of ack_wait, since a resumed session asks JetStream to redeliver
+ * its stored PUBRELs early (recall.c). */
 static void
 send_release(struct mqtt_session *s, struct mqtt_flight *f)
 {
@@ -97,8 +104,8 @@ on_acknowledged(const struct mqtt_call *call, const struct mqtt_reply *r)
 	send_release(d->session, f);
 }
 
-/* After the PUBREL a repetition would count as a new message, so JetStream has to confirm the
- * acknowledgement first. */
+/* Acknowledges a QoS 2 message to JetStream, and sends the client its PUBREL once JetStream has
+ * confirmed that.  After the PUBREL, the client would take a redelivery for a new message. */
 static void
 release(struct mqtt_session *s, struct mqtt_flight *f)
 {
@@ -112,7 +119,7 @@ release(struct mqtt_session *s, struct mqtt_flight *f)
 		    .tag = f->id, .seq = f->seq, .confirms = true, .repeatable = true, .resumable = true });
 }
 
-/* Its message has expired, is gone, or is no longer wanted. */
+/* Ends a delivery whose message has expired, is gone, or is no longer wanted. */
 static void
 abandon(struct mqtt_session *s, struct mqtt_flight *f)
 {
@@ -138,7 +145,8 @@ write_packet(struct mqtt_device *d, const struct mqtt_encoded *e, bool may_defer
 		mqtt_close(d, MQTT_END_SLOW);
 }
 
-/* A stored message has its reply subject only as a property. */
+/* Lets the client reply to the packet's Response Topic under allow_responses.  A message from a
+ * stream has the publisher's reply subject only in that MQTT 5 property. */
 static void
 allow_response(struct mqtt_device *d, const struct mqtt_encoded *e)
 {
@@ -158,7 +166,8 @@ transmit(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encode
 	write_packet(s->device, e, false);
 }
 
-/* A subscriber with a long queue at its socket gets more with its next acknowledgement. */
+/* Whether the client can take another unacknowledged delivery.  A client with a congested socket
+ * gets one only if it has none in flight; otherwise its next acknowledgement resumes sending. */
 static bool
 has_room(const struct mqtt_session *s)
 {
@@ -186,7 +195,8 @@ launch_copy(struct mqtt_session *s, struct mqtt_flight *f)
 	launch(s, f, &f->packet);
 }
 
-/* The copy was made under earlier permissions. */
+/* Whether the client may no longer receive this delivery's queued packet.  Permissions may have
+ * changed since the packet was queued. */
 static bool
 is_revoked(const struct mqtt_session *s, const struct mqtt_flight *f)
 {
@@ -196,7 +206,8 @@ is_revoked(const struct mqtt_session *s, const struct mqtt_flight *f)
 	    mqtt_to_subject(mqtt_encoded_topic(&f->packet), s->tenant->broker->subject)));
 }
 
-/* The flight that has asked for this retained message again; NULL: none. */
+/* Returns the session's first queued delivery if that waits for retained message `seq` to be
+ * fetched again; otherwise NULL. */
 static struct mqtt_flight *
 awaiting(const struct mqtt_session *s, uint64_t seq)
 {
@@ -205,7 +216,9 @@ awaiting(const struct mqtt_session *s, uint64_t seq)
 	return (f != NULL && f->retained_for != NULL && f->seq == seq && f->packet.data == NULL ? f : NULL);
 }
 
-/* A message that is gone has been replaced or deleted, and that arrives live. */
+/* Handles the reply to fetching a retained message again for an unfinished delivery.  If the
+ * message is gone, the delivery is dropped: a later publish has replaced or deleted it, and the
+ * client gets that publish through its subscription. */
 static void
 on_refetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -230,8 +243,10 @@ refetch_retained(struct mqtt_session *s, uint64_t seq)
 	    &(struct mqtt_call){ .done = on_refetched, .device = s->device->number, .seq = seq, .resumable = true });
 }
 
-/* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
- * all stored ones without a copy are then left to JetStream's next attempt. */
+/* Asks JetStream again for a message that is due to be sent but has no copy in memory.  Returns
+ * false while it is awaited.  Unless it is a retained message, it is taken as deleted after
+ * REFETCH_NS, and the result is true.  It then leaves the send queue with all later non-retained
+ * messages that lack a copy; JetStream redelivers those that still exist. */
 static bool
 refetch(struct mqtt_session *s, struct mqtt_flight *f)
 {
@@ -273,8 +288,10 @@ mqtt_deliveries_launch(struct mqtt_session *s)
 	mqtt_ledger_flush(s);
 }
 
-/* Beyond max_pending bytes a message keeps only its place in the queue.  That of a shared
- * subscription does not, since JetStream may repeat it to another member. */
+/* Sends the delivery if possible, or else queues it with a copy of its packet.  Once the copies
+ * reach max_pending bytes, only the first in the queue gets one; other messages must be fetched
+ * from JetStream again.  A shared subscription's delivery is then dropped instead, since the
+ * redelivery may go to another member. */
 static void
 launch_or_keep(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
 {
@@ -325,10 +342,14 @@ ssize_t
 mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
 {
 	struct mqtt_message m = message_of(live);
-	bool stored = MQTT_QOS(m.flags) > 0 && p->consumer.name[0] != '\0'; /* the consumer brings it */
+	/* The subscription's JetStream consumer will deliver the message. */
+	bool stored = MQTT_QOS(m.flags) > 0 && p->consumer.name[0] != '\0';
 	struct mqtt_encoded e;
 
-	/* If another broker stores it, a new consumer may not exist yet, and would then not bring it. */
+	/* Tell a running fetch of retained messages to skip this one, since the client gets it here
+	 * or, if `stored`, from its consumer.  The latter is not certain if other workers or
+	 * servers write to the stream: they may have stored the message before the consumer
+	 * existed. */
 	if (!stored || !mqtt_streams_are_shared(p->filter->session->tenant))
 		mqtt_backlog_note_live(p, &m);
 	if (stored)
@@ -369,7 +390,9 @@ mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
 	}
 }
 
-/* f: of an earlier attempt, or NULL.  seq 0: no consumer repeats it.  False: the message needs no flight. */
+/* Sends or queues a message from JetStream for a subscriber.  `f` tracks an earlier attempt to
+ * deliver it, or is NULL.  `seq` is 0 if no consumer would redeliver it.  False: no acknowledgement
+ * is expected from the client, because the message was skipped or has QoS 0. */
 static bool
 send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_message *m, uint64_t seq,
     struct str ack_subject)
@@ -400,7 +423,10 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 	return (true);
 }
 
-/* After a move, both servers may have recalled the message; that is no reason to send it twice. */
+/* Whether to act on JetStream's redelivery of a message that the session already tracks.  An unsent
+ * message needs it only if no copy is in memory.  A sent one is repeated only in MQTT 3.1.1, and
+ * not within a quarter of ack_wait: when a session moves, both the old and the new server may have
+ * asked for a redelivery. */
 static bool
 may_repeat(const struct mqtt_session *s, const struct mqtt_flight *f)
 {
@@ -441,7 +467,9 @@ mqtt_deliver_stored(struct mqtt_part *p, const struct msg *stored)
 	if (ack.attempt == 1)
 		mqtt_backlog_note_live(p, &m);
 	m.flags = flags_for(p->filter, m.flags);
-	if (f != NULL && mqtt_flight_needs_release(f)) /* even if the subscription has a lower QoS by now */
+	/* A delivery begun with QoS 2 is repeated with QoS 2, even if the subscription's QoS is
+	 * lower by now. */
+	if (f != NULL && mqtt_flight_needs_release(f))
 		m.flags = (m.flags & MQTT_RETAIN) | 2u << 1;
 	if (ack.attempt > 1 && MQTT_QOS(m.flags) > 0)
 		m.flags |= MQTT_DUP;
@@ -508,7 +536,8 @@ on_release_stored(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_refuse(d, MQTT_FAILED, "unable to store a PUBREL");
 }
 
-/* The PUBREL goes through a stream, so that any server repeats it. */
+/* Stores the PUBREL of a QoS 2 delivery in a stream, so that whichever server the client reconnects
+ * to can send it again. */
 static void
 store_release(struct mqtt_session *s, struct mqtt_flight *f)
 {

@@ -1,27 +1,31 @@
 /*
- * device - the connection of a session: small packets, and the ways to end it.
+ * device - writes small control packets to a connected MQTT client (a "device"), and closes its
+ * connection.
  */
 #ifndef FRONT_MQTT_CORE_DEVICE_H
 #define FRONT_MQTT_CORE_DEVICE_H
 
 #include "natsd-front/mqtt/core/env.h"
 
-/* mqtt_write_head - the fixed header and the fields; `more` bytes follow. */
+/* mqtt_write_head - writes a packet's fixed header, followed by `fields`.  The Remaining Length
+ * includes `more` further bytes, which the caller must write next. */
 void mqtt_write_head(struct mqtt_device *, enum mqtt_type, struct str fields, size_t more);
 
 /* mqtt_write_ack - PUBACK, PUBREC, PUBREL or PUBCOMP. */
 void mqtt_write_ack(struct mqtt_device *, enum mqtt_type, uint16_t id, enum mqtt_code);
 
-/* mqtt_write_codes - SUBACK or UNSUBACK. */
+/* mqtt_write_codes - writes a SUBACK or UNSUBACK; `codes` has one reason code per topic filter. */
 void mqtt_write_codes(struct mqtt_device *, enum mqtt_type, uint16_t id, struct str codes);
 
 /* mqtt_refuse - logs the text and closes the connection. */
 void mqtt_refuse(struct mqtt_device *, enum mqtt_code, const char *why);
 
-/* mqtt_fits - false, and the device is refused, if size exceeds max_payload plus the allowance. */
+/* mqtt_fits - whether `size` is at most max_payload plus `allowance` bytes.  If not, refuses the
+ * client with "maximum payload exceeded". */
 bool mqtt_fits(struct mqtt_device *, size_t size, size_t allowance);
 
-/* mqtt_session_fail - closes the device, and ends the session's work when its calls are answered. */
+/* mqtt_session_fail - reports an error, disconnects the session's client, and marks the session as
+ * failed.  Its work ends once its pending JetStream requests are answered. */
 void mqtt_session_fail(struct mqtt_session *, const char *what, const char *why);
 
 static inline void
@@ -54,7 +58,8 @@ mqtt_close_no_memory(struct mqtt_device *d, const char *what)
 	d->broker->env->starve(d, what);
 }
 
-/* mqtt_pause, mqtt_resume - its input, while JetStream works. */
+/* mqtt_pause, mqtt_resume - stop and resume reading a client's packets, around a wait for
+ * JetStream. */
 static inline void
 mqtt_pause(struct mqtt_device *d)
 {

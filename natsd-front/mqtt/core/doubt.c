@@ -12,10 +12,13 @@
 #define DOUBT (INT64_C(1) << 32)
 
 /*
- * Counts this worker as a user of the account, in a counter that all workers share.  The first
- * worker also adds DOUBT, which says that the stored sessions are not loaded yet.  One addition
- * does both, so that the account never looks fully loaded in between.  A worker that turns out not
- * to be the first subtracts DOUBT again.
+ * Registers this worker as using the account for MQTT, in a counter that all workers share.  The
+ * counter's low bits count workers; its high bits, in units of DOUBT, count reasons why stored
+ * sessions may be missing from memory.
+ *
+ * The first worker must add one such reason, since no session is loaded yet.  So that nobody sees
+ * the account in use without it, every worker adds both in one atomic step, and all but the first
+ * subtract DOUBT again.
  */
 int
 mqtt_doubts_init(struct mqtt_tenant *t)

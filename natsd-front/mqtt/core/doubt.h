@@ -11,9 +11,9 @@
 #include "natsd-front/mqtt/core/state.h"
 
 /*
- * mqtt_doubts_init - counts this worker as a user of the account.  The first such worker gets
- * t->has_doubt, which says that the stored sessions have not been read yet.  Returns 0, or -1
- * without memory; the functions below cannot fail.
+ * mqtt_doubts_init - registers this worker as using the account for MQTT.  The first worker to do
+ * so also records, for all workers, that the account's stored sessions are not loaded yet, and sets
+ * has_doubt in its mqtt_tenant.  Returns 0, or -1 without memory; the functions below cannot fail.
  */
 int mqtt_doubts_init(struct mqtt_tenant *);
 

@@ -32,8 +32,8 @@ enum mqtt_right {
 	MQTT_MAY_PUBLISH,
 	MQTT_MAY_SUBSCRIBE,
 	MQTT_MAY_RECEIVE,
-	/* the client may reply to a request that it received; asking does not count against
-	 * allow_responses */
+	/* the client may reply to a request that it received; checking this right uses up none of
+	 * the replies that allow_responses permits */
 	MQTT_MAY_RESPOND,
 };
 
@@ -56,8 +56,9 @@ enum mqtt_count {
 /* Keys of the counters that the workers share (env->tally).  Any other key is the mqtt_hash_key()
  * of a shared subscription's consumer. */
 enum mqtt_tally {
-	/* counts the workers that use the account and, above bit 31, the reasons why stored
-	 * sessions may be missing from memory (doubt.h) */
+	/* The low 32 bits count the workers that use the account.  The higher bits count unfinished
+	 * or failed loads of its stored sessions; unless they are 0, a session may be missing from
+	 * memory (doubt.h). */
 	MQTT_TALLY_TENANTS = 1,
 	MQTT_TALLY_LEGACY, /* not 0: there may be sessions in nats-server's old format */
 };
@@ -90,9 +91,14 @@ struct mqtt_env {
 
 	/*
 	 * Users and permissions.
+	 *
 	 * admits - whether the client may publish this message; a refusal is logged.
-	 * may_respond - notes the reply subject of a request that the client gets from a stream.
+	 *
+	 * may_respond - lets the client publish to `reply` under allow_responses, for a request
+	 * that it gets from a stream.
+	 *
 	 * denies - whether `user` is a configured user who may not publish on the subject.
+	 *
 	 * standing - whether a user still exists; `foreign`: it logged in at another server.
 	 */
 	struct str (*user_name)(const struct mqtt_device *);
@@ -154,10 +160,12 @@ struct mqtt_env {
 	bool (*earlier_retained_are_sent)(struct mqtt_broker *, struct mono *since);
 
 	/*
-	 * The server.
-	 * servers - the number of servers in its cluster; 0: it is not clustered.
-	 * log - the device may be NULL.  `seldom` limits the rate of a line that could come with
-	 * every message.
+	 * Services of the server in which the MQTT code runs.
+	 *
+	 * servers - returns the number of servers in the cluster; 0: not clustered.
+	 *
+	 * log - writes a line to the server's log, about a client unless the mqtt_device is NULL.
+	 * `seldom` limits the rate of a line that could come with every message.
 	 */
 	unsigned (*servers)(const struct mqtt_broker *);
 	void (*random)(struct mqtt_broker *, void *, size_t);

@@ -202,7 +202,7 @@ mqtt_flight_restore_retained(struct mqtt_part *p, uint64_t seq, uint16_t id, uin
 
 /* ---- all flights of a session ---- */
 
-/* Into `sent`, oldest first. */
+/* Moves all the session's unfinished deliveries to its list `sent`, oldest first. */
 static void
 gather(struct mqtt_session *s)
 {
@@ -214,7 +214,8 @@ gather(struct mqtt_session *s)
 		mqtt_flight_move(s, f, &s->sent);
 }
 
-/* What a shared subscription has not got acknowledged goes to another member. */
+/* Sets a session's unacknowledged deliveries aside when its client disconnects.  Those of a shared
+ * subscription get a NAK instead, so that JetStream sends them to another member. */
 void
 mqtt_flights_suspend(struct mqtt_session *s)
 {
@@ -266,7 +267,9 @@ mqtt_flights_recall(struct mqtt_session *s, bool repeats)
 	}
 }
 
-/* Those that cannot be sent without fetching the message again end here. */
+/* Detaches the deliveries of retained messages in `queue` from subscription `p`.  One that waits to
+ * be sent and has no packet in memory is dropped, unless it is a QoS 2 delivery for which the
+ * client may still need a PUBREL. */
 static void
 disown_retained(struct mqtt_session *s, const struct mqtt_part *p, struct mqtt_flights *queue)
 {
@@ -284,7 +287,14 @@ disown_retained(struct mqtt_session *s, const struct mqtt_part *p, struct mqtt_f
 	}
 }
 
-/* What was sent is completed if a shared subscription, QoS 2 or a Receive Maximum depends on it. */
+/*
+ * Detaches the unfinished deliveries from a subscription that ends.  `pass_on` means that it is a
+ * shared subscription that goes on without this session.
+ *
+ * A delivery that was already sent is still completed if it has QoS 2, if it counts against an MQTT
+ * 5.0 Receive Maximum, or if `pass_on` is set.  The others are dropped, unless they still need a
+ * PUBREL.  With `pass_on`, the dropped ones get a NAK, so that another member receives them.
+ */
 void
 mqtt_flights_disown(struct mqtt_part *p, bool pass_on)
 {

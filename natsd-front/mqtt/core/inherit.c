@@ -382,9 +382,10 @@ mqtt_broker_continue(struct mqtt_broker *b)
 			mqtt_session_continue(s);
 		}
 		/*
-		 * Another server's takeover of a session shows in a publish acknowledgement, which
-		 * counts only if it names the JetStream domain of our MQTT streams.  A takeover may
-		 * come at any time, so ask for that domain's name now.
+		 * Ask now which JetStream domain holds our MQTT streams, since another server may
+		 * take over a session at any time.  We notice a takeover by seeing JetStream
+		 * acknowledge that server's write of the session, and ignore acknowledgements from
+		 * other domains.
 		 */
 		if (mqtt_has_peers(t) && mqtt_api_domain(t).n > 0)
 			mqtt_ask_domain(t);

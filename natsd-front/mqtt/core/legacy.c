@@ -33,7 +33,8 @@ lacks_memory(struct mqtt_session *s)
 	mqtt_session_fail(s, "converting legacy streams", "out of memory");
 }
 
-/* Stores the reply's message under another subject. */
+/* Copies a stored message out of a legacy MQTT stream: takes its payload from JetStream's reply
+ * `r`, and publishes that to the subject in `to`. */
 static void
 copy(const struct mqtt_reply *r, struct mqtt_request to, const struct mqtt_call *call)
 {

@@ -8,7 +8,9 @@
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
 
-#define FIELDS_MAX 8u /* length of the topic, identifier, length of the properties */
+/* Most bytes that a PUBLISH needs for its topic length (2), packet identifier (2) and property
+ * length (4). */
+#define FIELDS_MAX 8u
 
 bool
 mqtt_part_wants(const struct mqtt_part *p, const struct mqtt_message *m)
@@ -31,7 +33,8 @@ mqtt_part_wants(const struct mqtt_part *p, const struct mqtt_message *m)
 	return (!mqtt_headers_expired(m->headers, mqtt_now_ms(s->tenant)));
 }
 
-/* STR_NONE: no memory. */
+/* Encodes the MQTT 5 properties of an outgoing message, in the broker's buffer.  STR_NONE: no
+ * memory. */
 static struct str
 properties_of(const struct mqtt_filter *f, const struct mqtt_message *m)
 {
@@ -49,7 +52,9 @@ properties_of(const struct mqtt_filter *f, const struct mqtt_message *m)
 	return (mqtt_written(&out));
 }
 
-/* The fixed header goes in front of the body, whose length it holds. */
+/* Completes a PUBLISH packet: writes the MQTT fixed header into the room before the encoded `body`,
+ * and points `e` at the whole packet.  This is done last, since the header holds the body's
+ * length. */
 static bool
 add_head(const struct wr *body, unsigned flags, struct mqtt_encoded *e)
 {

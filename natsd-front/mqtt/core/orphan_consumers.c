@@ -1,5 +1,6 @@
-/* In this file, call->context->indexes maps the name of each consumer that may be unused to its
- * struct suspect. */
+/* Finds and deletes the MQTT consumers to which no stored session refers.  During the search,
+ * call->context->indexes maps the name of each consumer that may be unused to its struct
+ * suspect. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/orphan_consumers.h"

@@ -19,7 +19,8 @@ enum mqtt_turn { MQTT_TURN_SEND, MQTT_TURN_WAIT, MQTT_TURN_REPLACED };
  * All zero for any other kind of request. */
 struct mqtt_overwrite {
 	struct mqtt_version version;
-	/* shared by the pending messages of its topic; NULL: this one is not being ordered */
+	/* Keeps one topic's pending retained messages in order, and is shared by them.  It is
+	 * created only once one of them has to wait, so this may be NULL. */
 	struct mqtt_topic_order *contest;
 	bool is_sent;
 };
@@ -28,12 +29,19 @@ struct mqtt_overwrite {
  * ordered against later ones on its topic.  Without memory it stays unordered. */
 void mqtt_overwrite_note_waiting(struct mqtt_broker *, struct mqtt_overwrite *);
 
-/* mqtt_overwrite_begin - call it before each attempt to send; the result says whether to send.
- * mqtt_overwrite_unsent - call it if that attempt has failed. */
+/*
+ * mqtt_overwrite_begin - decides, before each attempt, whether a retained message is sent to
+ * JetStream now, waits for another on its topic, or is skipped because a newer one is stored.  In
+ * the first case it counts the message as in flight.
+ *
+ * mqtt_overwrite_unsent - takes that count back if the message could not be sent.
+ */
 enum mqtt_turn mqtt_overwrite_begin(struct mqtt_broker *, struct mqtt_overwrite *);
 void mqtt_overwrite_unsent(struct mqtt_broker *, struct mqtt_overwrite *);
 
-/* mqtt_overwrite_end - call it when the request has ended.  A second call does nothing. */
+/* mqtt_overwrite_end - removes a retained message whose request has ended from its topic's pending
+ * messages.  If `is_stored`, older messages that still wait for that topic will not be sent.  A
+ * second call does nothing. */
 void mqtt_overwrite_end(struct mqtt_broker *, struct mqtt_overwrite *, bool is_stored);
 
 #endif

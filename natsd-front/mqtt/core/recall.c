@@ -1,5 +1,6 @@
-/* In this file, call->context holds a CONSUMER.INFO reply, and call->tag says how many more times
- * the stream may be searched for that consumer's next message. */
+/* Has JetStream redeliver an MQTT session's unacknowledged messages, by sending NAKs for them.  In
+ * this file's requests (struct mqtt_call), `context` holds the CONSUMER.INFO reply, and `tag` is
+ * the number of lookups of the consumer's next message that are still allowed. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/device.h"

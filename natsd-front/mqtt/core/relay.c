@@ -14,7 +14,8 @@
 #include "natsd-front/mqtt/core/share.h"
 
 #define PREFIX "$MQTT.relay."
-#define PREFIX_MAX (sizeof(PREFIX) + MQTT_NAME_MAX + 2) /* with the consumer and a wildcard */
+/* Buffer size for the subject PREFIX "<consumer name>.<wildcard>". */
+#define PREFIX_MAX (sizeof(PREFIX) + MQTT_NAME_MAX + 2)
 #define STOP_CHARS (2 * NAME_HASH_CHARS + 1)
 
 /* ---- names ---- */
@@ -43,7 +44,9 @@ is_same_domain(struct str a, struct str b)
 	    memcmp(a.p + NAME_HASH_CHARS, b.p + NAME_HASH_CHARS, STOP_CHARS - NAME_HASH_CHARS) == 0);
 }
 
-/* Any other reply subject in that form would have the server acknowledge for a stranger. */
+/* Whether the message is a delivery of this subscription's own JetStream consumer.  The consumer's
+ * name in the reply subject is checked, or a sender could make the server acknowledge another
+ * consumer's message. */
 static bool
 is_stored(const struct mqtt_part *p, const struct msg *m)
 {
@@ -62,7 +65,8 @@ may_receive(const struct mqtt_part *p, struct str subject)
 	return (p->live != NULL && !mqtt_is_closing(d) && mqtt_permits(d, MQTT_MAY_RECEIVE, subject));
 }
 
-/* A random one; NULL: there is none. */
+/* Picks a random member of the same shared subscription as `denied` that may receive `subject`;
+ * NULL if there is none. */
 static struct mqtt_part *
 permitted_member(const struct mqtt_part *denied, struct str subject)
 {
@@ -83,7 +87,9 @@ permitted_member(const struct mqtt_part *denied, struct str subject)
 
 /* ---- to other brokers ---- */
 
-/* Appends the stops of the own domain, or of all others, from a random one on. */
+/* Appends to `route` the other brokers in `queues` that a relayed message is to visit, starting
+ * with a random one.  `near` selects those of our JetStream domain; otherwise those of all other
+ * domains. */
 static int
 add_stops(struct mqtt_tenant *t, struct str queues, bool near, struct buf *route)
 {
@@ -104,7 +110,9 @@ add_stops(struct mqtt_tenant *t, struct str queues, bool near, struct buf *route
 	return (0);
 }
 
-/* Leaves the route empty if there is no other broker.  0; -1: no memory. */
+/* Lists in `route` the other MQTT brokers to which a shared subscription's message is offered in
+ * turn: those of our JetStream domain, then with `leaves_domain` the rest.  The list may be empty.
+ * Returns 0, or -1 without memory. */
 static int
 plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, struct buf *route)
 {
@@ -123,7 +131,8 @@ plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, s
 	return (rc);
 }
 
-/* False: no memory. */
+/* Passes a shared subscription's message on to the other MQTT brokers listed in `route`, which try
+ * in turn to deliver it.  False: no memory. */
 static bool
 forward(const struct mqtt_part *p, const struct msg *m, struct str reply, struct str route)
 {
@@ -139,7 +148,9 @@ forward(const struct mqtt_part *p, const struct msg *m, struct str reply, struct
 	return (ok);
 }
 
-/* To the first stop of the route.  An empty route ends the search. */
+/* Forwards a shared subscription's message to the first broker in `route`, the list of those yet to
+ * be tried (relay.h).  If the list is empty, no member may receive the message, and it is counted
+ * as denied. */
 static void
 move_on(const struct mqtt_part *p, const struct msg *m, struct str route)
 {
@@ -166,9 +177,11 @@ relay_stored(struct mqtt_part *p, const struct msg *m)
 	bool only_copy = mqtt_share_choice(p, (struct str){ m->body.p, m->hdr }) == MQTT_CHOSEN_HERE;
 	struct buf route = MQTT_BUF;
 
+	/* If plan_route() runs out of memory, the message is dropped, and JetStream redelivers
+	 * it. */
 	if (other != NULL)
 		mqtt_deliver_stored(other, m);
-	else if (plan_route(p, m, only_copy, &route) == 0) /* otherwise JetStream repeats it */
+	else if (plan_route(p, m, only_copy, &route) == 0)
 		move_on(p, m, buf_str(&route));
 	buf_free(&route);
 }
@@ -189,7 +202,9 @@ mqtt_relay_take_stored(void *part, const struct msg *stored)
 	} else if (mqtt_permits(s->device, MQTT_MAY_RECEIVE, m.subject)) {
 		mqtt_deliver_stored(p, &m);
 	} else {
-		if ((earlier = id_table_get(&p->flights, ack.seq)) != NULL) /* under other permissions */
+		/* Drop an earlier delivery of this message, begun while the client was still
+		 * permitted to receive it. */
+		if ((earlier = id_table_get(&p->flights, ack.seq)) != NULL)
 			mqtt_flight_free(s, earlier);
 		relay_stored(p, &m);
 		mqtt_deliveries_launch(s);

@@ -433,8 +433,8 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
 }
 
-/* Gives a retained message its ordering number, and makes that the next request's id.  The id is in
- * the reply subject, where the next front finds the number after a hand-over. */
+/* Gives a retained message the version that orders it within its topic, and makes it the next
+ * request's id.  After a hand-over, the next front finds that id in the reply subject. */
 static struct mqtt_overwrite
 new_version(struct mqtt_tenant *t, const struct mqtt_request *r)
 {
@@ -455,8 +455,8 @@ mqtt_send_retained(struct mqtt_tenant *t, const struct mqtt_request *r, const st
 	mqtt_send(t, r, &call);
 }
 
-/* Gives a retained message the number that it had in the previous front, which keeps its order.
- * New messages get higher numbers. */
+/* Restores the version of a retained message that the previous front had queued for JetStream, so
+ * that it keeps its order.  New messages get higher versions. */
 static struct mqtt_overwrite
 inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str former_id)
 {
@@ -607,8 +607,9 @@ send_and_keep(struct mqtt_call *call, const uint8_t *record)
 		return (true);
 	if ((outcome = attempt_call(call, record)) == MQTT_SENT && call->resendable) {
 		mqtt_resend_note(call->tenant->broker, &call->sent, record, record_size(record));
-		/* Track the order of QoS 1 messages (seq is 0), to resend any stored too early.
-		 * QoS 2 cannot be reordered so: the stream drops a second copy. */
+		/* Track the order of QoS 1 messages (seq is 0), so that one that is stored ahead of
+		 * the client's earlier ones is sent again after them.  That cannot work for QoS 2,
+		 * whose second copy the stream drops as a duplicate. */
 		if (call->seq == 0)
 			mqtt_resend_rank(mqtt_call_device(call), &call->sent);
 	}

@@ -102,8 +102,8 @@ void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request
  * replies.  Nothing runs at once, so this is safe while a message is being delivered. */
 void mqtt_wake(struct mqtt_session *);
 
-/* mqtt_wait - a timer: a call without a request, which ends after js_api_timeout, or sooner if
- * `brief` is set. */
+/* mqtt_wait - starts a timer that runs call->done after js_api_timeout, or within 50 ms if
+ * call->brief is set.  Nothing is sent to JetStream. */
 void mqtt_wait(struct mqtt_tenant *, const struct mqtt_call *);
 
 /* mqtt_call_device - the client that call->device names.  NULL: it is gone or closing. */
@@ -144,8 +144,15 @@ void mqtt_reply_arrived(void *tenant, const struct msg *);
 /*
  * mqtt_requests_finish - for each call that has a reply or has timed out, runs its `done` and then
  * `finished`.
+ *
  * mqtt_requests_cancel - frees all calls without running a callback.
- * The other three serve mqtt_broker_flush, mqtt_broker_due and mqtt_broker_is_drained (core.h).
+ *
+ * mqtt_requests_flush - sends the queued requests, and the retries that are due.
+ *
+ * mqtt_requests_due - when there is next something to finish or send; 0: nothing is pending.
+ *
+ * mqtt_requests_are_drained - whether all requests are sent, and only background calls await a
+ * reply.
  */
 void mqtt_requests_finish(struct mqtt_broker *, void (*finished)(const struct mqtt_call *));
 void mqtt_requests_cancel(struct mqtt_broker *);

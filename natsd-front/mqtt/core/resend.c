@@ -47,8 +47,9 @@ mqtt_resend_accept_reply(struct mqtt_device *d, struct mqtt_sent *sent, bool is_
 	return (!sent->has_overtaken);
 }
 
-/* Whether to send this message again to restore the client's order: an earlier one has just been
- * resent, or the earlier ones that it overtook have now been answered. */
+/* Whether to send this message to JetStream again, so that a client's QoS 1 messages are stored in
+ * order.  True if an earlier message of the client has just been resent, or if this one was stored
+ * ahead of earlier ones that JetStream has now all answered. */
 static bool
 has_to_follow(const struct mqtt_device *d, const struct mqtt_sent *sent)
 {

@@ -20,7 +20,8 @@ struct mqtt_sent { /* a copy of a request that awaits its reply; zeroed, there i
 	size_t size;
 	struct mono at;
 	uint64_t rank;	    /* position among its client's QoS 1 messages, from 1; 0: not ordered */
-	bool has_overtaken; /* it was stored before an earlier message of the same client */
+	/* JetStream stored this message ahead of an earlier one of the same client. */
+	bool has_overtaken;
 };
 
 enum mqtt_resend_step {
@@ -36,8 +37,10 @@ void mqtt_resend_forget(struct mqtt_broker *, struct mqtt_sent *);
 
 /*
  * mqtt_resend_rank - notes that this message must be stored after the client's earlier ones.
- * mqtt_resend_accept_reply - call it at the reply.  False: the message was stored ahead of an earlier
- * one, so it stays open and will be sent again.
+ *
+ * mqtt_resend_accept_reply - checks that order when JetStream replies, and counts the message as
+ * answered.  Returns false instead if it was stored ahead of an earlier one; its request then stays
+ * open and will be sent again.
  */
 void mqtt_resend_rank(struct mqtt_device *, struct mqtt_sent *);
 bool mqtt_resend_accept_reply(struct mqtt_device *, struct mqtt_sent *, bool is_stored);

@@ -44,8 +44,9 @@ mqtt_retain(struct mqtt_tenant *t, const char *prefix, const struct mqtt_message
 	return (0);
 }
 
-/* Deletes a retained message that is empty, expired or no longer permitted.  An empty one marks a
- * deletion, and is still stored if it was copied from a source stream. */
+/* Passes a stored retained message to `take` if it matches the subscription.  If it is empty,
+ * expired or no longer permitted, deletes it instead.  An empty message only clears its topic, but
+ * can be in the stream if it was copied from a source stream. */
 static void
 deliver_or_delete(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_retained_fn *take,
     struct mqtt_message m)

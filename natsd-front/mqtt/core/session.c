@@ -370,8 +370,9 @@ step_save_backlog(struct mqtt_session *s)
 	return (MQTT_SAVING_BACKLOG);
 }
 
-/* Takes one step in fetching a client's retained messages.  After the last step the client resumes
- * at once; backlog_due has the stored session updated afterwards. */
+/* Takes one step in fetching a client's retained messages.  After the last step the client's
+ * traffic resumes at once; saving that progress in the stored session is left to
+ * step_save_backlog(). */
 static enum mqtt_state
 step_fetch(struct mqtt_session *s)
 {
@@ -445,7 +446,7 @@ is_stranger(const struct mqtt_session *s, const struct mqtt_device *d)
 	    s->owner != d->user);
 }
 
-/* True: the session belongs to another user, and the client is being disconnected. */
+/* Refuses the client and returns true if the session belongs to another user. */
 static bool
 refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
 {

@@ -29,11 +29,22 @@
 #include "natsd-front/mqtt/core/state.h"
 
 /*
- * The events of a session; each may free it.  core.h describes join, change, leave and evict at
- * their callers.
- * mqtt_session_proceed - takes the next steps, after one of the session's requests has ended.
+ * Each of these functions may free the session.
+ *
+ * mqtt_session_join, mqtt_session_leave - a client has connected, or its connection has ended.
+ * mqtt_session_join returns the same as mqtt_device_join (core.h).
+ *
+ * mqtt_session_change - handles a SUBSCRIBE or UNSUBSCRIBE.  False: the client is paused, and the
+ * packet has to be offered again.
+ *
+ * mqtt_session_proceed - continues the session's work after one of its JetStream requests has
+ * ended.
+ *
  * mqtt_session_review - loads a stored session, and ends it if it has expired or its user is gone.
- * The caller has called mqtt_doubts_add(t, 1), which is undone when that work is finished.
+ * The caller first counts the session as not loaded, with mqtt_doubts_add(t, 1); that is undone
+ * when the work is finished.
+ *
+ * mqtt_session_evict - implements mqtt_tenant_evict (core.h).
  */
 bool mqtt_session_join(struct mqtt_tenant *, struct mqtt_device *);
 bool mqtt_session_change(struct mqtt_device *, struct mqtt_packet *);

@@ -25,7 +25,8 @@
 
 struct entry { /* the undelivered retained messages of one subscription */
 	uint64_t next, last;
-	struct buf sent; /* JSON: [sequence,packet id,QoS] of each unacknowledged one */
+	/* JSON: [sequence,packet id,QoS] of each retained message sent but not acknowledged. */
+	struct buf sent;
 };
 
 /* Finds or adds the entry for subscription `p`.  NULL: no memory, and the scratch arena is marked
@@ -407,7 +408,8 @@ load_consumer(struct mqtt_part *p, struct json_value config)
 	}
 }
 
-/* Returns 0, also if the filter is skipped as invalid, or -1 without memory. */
+/* Restores one topic filter, with its options and consumers, from the stored session; an invalid
+ * filter is skipped.  Returns 0, or -1 without memory. */
 static int
 load_filter(struct mqtt_session *s, const struct mqtt_context *record, const struct name_entry *sub)
 {

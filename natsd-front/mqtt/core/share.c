@@ -156,7 +156,8 @@ find_member(const struct mqtt_call *call,
 	    &(struct mqtt_call){ .done = done, .session = call->session, .context = call->context });
 }
 
-/* Creates the consumer again if a member has joined on another server just before the deletion. */
+/* Handles the search for members that follows the deletion of a shared subscription's consumer.  If
+ * one has joined on another server meanwhile, creates the consumer again. */
 static void
 on_second_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -174,9 +175,9 @@ on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void on_doubts_waited(const struct mqtt_call *, const struct mqtt_reply *);
 
 /*
- * Checks again shortly whether the shared subscription has members, since some stored sessions are
- * not loaded yet.  No session is made to wait for this timer, since that could keep it from being
- * loaded.
+ * Schedules another check of whether a shared subscription has members, up to DOUBT_WAITS times,
+ * since stored sessions that are not loaded yet may be members.  The timer belongs to no session,
+ * because waiting for it could keep that session from being loaded.
  */
 static void
 recheck_group_later(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t waits)
@@ -267,8 +268,9 @@ delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consu
 
 /*
  * After a wait for stored sessions to load, checks again whether a shared subscription is empty and
- * its consumer can be deleted.  A member count of 0 has no memory allocated, and delete_if_empty()
- * cannot handle a failed allocation, so the count is raised by 1 beforehand.
+ * its consumer can be deleted.  delete_if_empty() needs the member counter to exist, but a counter
+ * at 0 is freed.  So 1 is added first, which allocates it, and delete_if_empty() subtracts that
+ * again.
  */
 static void
 on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
@@ -288,8 +290,8 @@ on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 		recheck_group_later(t, call->context, call->tag + 1);
 }
 
-/* Removes a member permanently, on a server without links.  True: it was the last, and the consumer
- * is being deleted. */
+/* Removes a session permanently from a shared subscription, on a server without links.  True: it
+ * was the last member, and the subscription's JetStream consumer is being deleted. */
 static bool
 leave_for_good(const struct mqtt_part *p)
 {
@@ -399,9 +401,9 @@ renewal_ns(const struct mqtt_part *p)
 }
 
 /*
- * Sets the timer that tells JetStream that a shared subscription's deliveries are still in
- * progress.  The delay is at most a second, since the same timer also has the session store which
- * retained messages are delivered.
+ * Sets the session's timer, which tells JetStream that a shared subscription's deliveries are still
+ * in progress.  The delay is at most a second, since that timer also triggers saving the session's
+ * progress through its retained messages.
  */
 void
 mqtt_share_await_renewal(const struct mqtt_part *p)

@@ -44,20 +44,26 @@ void mqtt_share_announce(const struct mqtt_part *, const struct mqtt_call *);
  */
 bool mqtt_share_leave(struct mqtt_part *, bool erase);
 
-/* mqtt_share_open_presence - on a server with links, opens the subscription `presence`, which shows other
- * servers that this domain has a member.  Returns 0, or -1 without memory. */
+/* mqtt_share_open_presence - on a server with links, opens a NATS queue subscription whose only
+ * purpose is to show other servers that this MQTT shared subscription has a member in our JetStream
+ * domain.  Returns 0, or -1 without memory. */
 int mqtt_share_open_presence(struct mqtt_part *);
 
 /*
- * For env->choose_shares, which adds a header line for each group that matches.
- * mqtt_share_presence - builds "$MQTT.share.<subject>" in broker->packet.  STR_NONE: no memory.
- * mqtt_share_group - the consumer in a queue name "<consumer>@<hash of the domain>".
+ * Helpers for env->choose_shares, which adds a header to a message for each shared subscription
+ * that matches it.
+ *
+ * mqtt_share_presence - builds "$MQTT.share.<subject>" in broker->packet; members make themselves
+ * known by a queue subscription to that.  STR_NONE: no memory.
+ *
+ * mqtt_share_group - returns the consumer's name from such a queue's name, "<consumer>@<hash of the
+ * domain>".
  */
 struct str mqtt_share_presence(struct mqtt_tenant *, struct str subject);
 struct str mqtt_share_group(struct str queue);
 
-/* mqtt_share_choice - whether the Nmqtt-Share headers choose this domain, another or none to
- * deliver the message to the subscription's group. */
+/* mqtt_share_choice - reads from a message's Nmqtt-Share headers which JetStream domain the
+ * publisher's server chose to deliver it to this shared subscription: ours, another, or none. */
 enum mqtt_choice mqtt_share_choice(const struct mqtt_part *, struct str headers);
 
 /*

@@ -83,8 +83,9 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
 	/*
-	 * The id of the last request passed to mqtt_overwrite_note_waiting().  That function sees
-	 * each delayed request once, to keep a delayed retained message from replacing a newer one.
+	 * Requests up to this id have already been reported as delayed
+	 * (mqtt_overwrite_note_waiting).  That report keeps a delayed retained message from
+	 * replacing a newer one.
 	 */
 	uint64_t last_waiting;
 	/* id of the last call of mqtt_broker_probe(), which tests before a hand-over whether
@@ -251,8 +252,8 @@ struct mqtt_part MEMBERS(
 	 * NATS subscription that shows other servers that there is a member. */
 	DERIVED(LIST_ENTRY(mqtt_part) member)
 	DERIVED(struct mqtt_inbox presence)
-	/* receives a shared subscription's messages that first reached a member without permission
-	 * for them, on another worker or server (relay.h) */
+	/* If a shared subscription's message reaches a member that lacks permission for it, that
+	 * member's worker or server passes it on (relay.h).  This inbox receives such messages. */
 	DERIVED(struct mqtt_inbox relay)
 	/* this member of a shared subscription was announced to other servers since it last
 	 * subscribed */
@@ -316,8 +317,8 @@ struct mqtt_flight MEMBERS( /* one unfinished delivery to a client (flight.h) */
  * (qos2_ledger.h). */
 struct mqtt_ledger MEMBERS(
 	KEPT(struct mqtt_flights flights, mqtt_flight.is_listed)
-	/* version numbers of this list: the last one sent to JetStream, and the last one
-	 * confirmed */
+	/* version numbers of the session's list of QoS 2 deliveries: the last one sent to
+	 * JetStream, and the last one confirmed */
 	DERIVED(uint64_t written, stored)
 	/* a number stored both with this list and in the session's record; if the two differ, the
 	 * list is outdated.  0: there is no list */
@@ -338,7 +339,7 @@ enum mqtt_state {
 	MQTT_OPENING,
 	MQTT_ACCEPTING,
 
-	MQTT_CHANGING, /* from here on: the steps of SUBSCRIBE and UNSUBSCRIBE */
+	MQTT_CHANGING, /* the first step of a SUBSCRIBE or UNSUBSCRIBE */
 	MQTT_MEASURING,
 	MQTT_CONFIRMING,
 	MQTT_FETCHING,
@@ -362,7 +363,9 @@ struct mqtt_session MEMBERS(
 	DERIVED(SLIST_ENTRY(mqtt_session) inherited)
 
 	TRANSIENT(enum mqtt_state state) /* only session.c sets it */
-	TRANSIENT(uint32_t calls) /* open requests; the state lasts until they are answered */
+	/* Number of unanswered JetStream requests; the session stays in its present `state` until
+	 * this is 0. */
+	TRANSIENT(uint32_t calls)
 	TRANSIENT(struct mqtt_change *change) /* the SUBSCRIBE or UNSUBSCRIBE being handled */
 
 	/* Pending events, which are handled once the session's open requests are answered. */
@@ -377,7 +380,8 @@ struct mqtt_session MEMBERS(
 	 * or the session was loaded without a client */
 	TRANSIENT(bool due)
 	TRANSIENT(bool backlog_due)
-	/* an operator's request to end the session, for env->evicted; NULL: none */
+	/* identifies an operator's pending request to end the session, and is passed to the
+	 * callback env->evicted with the outcome; NULL: none */
 	TRANSIENT(void *eviction)
 	/* stream sequence at which another server was last seen to store this session; above `seq`,
 	 * that server has taken it over */
@@ -425,7 +429,10 @@ struct mqtt_session MEMBERS(
 	TRANSIENT(uint64_t will_claim)
 	DERIVED(bool no_local) /* some filter has the option No Local */
 
-	/* Changes that are stored without rewriting the whole record (amend.c). */
+	/* An amendment stores a change to the session without rewriting its whole record (amend.h).
+	 * `amended` is called when a loaded record has been merged with its amendments.
+	 * `amendments` counts the stored ones, and `amendable` says whether the stored record
+	 * allows any. */
 	TRANSIENT(void (*amended)(struct mqtt_session *, const struct mqtt_context *record))
 	KEPT(uint32_t amendments, mqtt_session.amendments)
 	KEPT(bool amendable, mqtt_session.amendable)

@@ -1,37 +1,50 @@
 /*
  * subscribe - the work of a SUBSCRIBE or UNSUBSCRIBE; session.c takes it through these stages:
  *
- *	change filters --> save the record, create consumers --> measure and save the backlog
- *	  --> acknowledge --> fetch the backlog
+ *	change the filters --> store the session, create consumers
+ *	  --> find and store the range of matching retained messages
+ *	  --> acknowledge --> fetch those retained messages
  *
- * The device is not read meanwhile.  The record goes first, so that a crash leaves no consumer that it
- * does not name.
+ * The client's input is paused meanwhile.  The session is stored before consumers are created, so
+ * that a crash leaves no consumer that the stored session does not name.
  */
 #ifndef FRONT_MQTT_CORE_SUBSCRIBE_H
 #define FRONT_MQTT_CORE_SUBSCRIBE_H
 
 #include "natsd-front/mqtt/core/state.h"
 
-/* mqtt_change_begin - the first two stages.  False: no memory, and the device is being closed.
- * mqtt_change_resume - after CONNACK.  True: there is a backlog, so the last stage begins. */
+/*
+ * mqtt_change_begin - starts a SUBSCRIBE or UNSUBSCRIBE: changes the filters, and begins to save
+ * the session and create consumers.  False: no memory, and the client is being closed.
+ *
+ * mqtt_change_resume - call after CONNACK.  True: the session is still owed retained messages, and
+ * fetching them begins.
+ */
 bool mqtt_change_begin(struct mqtt_device *, struct mqtt_packet *);
 bool mqtt_change_resume(struct mqtt_session *);
 
-/* mqtt_change_continue - the last stage begins, with the backlog as it is.  False: as for mqtt_change_begin(). */
+/* mqtt_change_continue - begins only the last stage of a SUBSCRIBE, which fetches the retained
+ * messages that the session has yet to get.  False: no memory, and the client is being closed. */
 bool mqtt_change_continue(struct mqtt_session *);
 
-/* mqtt_change_measure - the new filters are owed their retained messages.  If that is session state,
- * it looks up whether there are any. */
+/* mqtt_change_measure - notes that the filters of the current SUBSCRIBE have yet to get their
+ * retained messages.  A persistent session must store that fact for filters above QoS 0, so for
+ * those it asks JetStream whether any retained message matches. */
 void mqtt_change_measure(struct mqtt_session *);
 void mqtt_change_acknowledge(struct mqtt_session *);
 
-/* mqtt_change_finish - sends what was held back, and reads on.
- * mqtt_change_end - only frees s->change, if there is one. */
+/*
+ * mqtt_change_finish - ends a SUBSCRIBE or UNSUBSCRIBE: sends the output that was held back
+ * meanwhile, and resumes reading from the client.
+ *
+ * mqtt_change_end - only frees its state, s->change, if there is one.
+ */
 void mqtt_change_finish(struct mqtt_session *);
 void mqtt_change_end(struct mqtt_session *);
 
-/* mqtt_change_may_read_retained - false: another broker may have delivered a retained message before the
- * subscriptions existed, and has not sent it to JetStream yet. */
+/* mqtt_change_may_read_retained - whether a SUBSCRIBE may now read the retained messages from
+ * JetStream.  False while another worker may still have one queued for JetStream that was published
+ * before the subscription existed; the subscriber would miss it. */
 bool mqtt_change_may_read_retained(struct mqtt_session *);
 
 #endif

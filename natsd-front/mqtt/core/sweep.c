@@ -1,5 +1,6 @@
-/* In a scan of the stored sessions, call->tag is the next stream sequence to read, and call->seq is
- * the number of the scan (tenant->sweeps). */
+/* Scans the stored MQTT sessions in the background.  In its JetStream requests (struct mqtt_call),
+ * `tag` is the next stream sequence to read, and `seq` tells which scan made the request
+ * (tenant->sweeps). */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/sweep.h"
@@ -36,8 +37,9 @@ review(struct mqtt_tenant *t, struct str id)
 	}
 }
 
-/* Ends a scan of the stored sessions.  If anything has failed during the scan, t->swept is false,
- * so the next CONNECT or search for streams starts another. */
+/* Ends a scan of the account's stored sessions.  If it read them all without a failure, clears the
+ * mark that sessions may be missing from memory.  Otherwise t->swept is left false, so that the
+ * scan is repeated, for example at the next CONNECT. */
 static void
 end_sweep(struct mqtt_tenant *t, bool has_read_all)
 {

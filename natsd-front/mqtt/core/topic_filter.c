@@ -16,7 +16,9 @@
 #include "natsd-front/mqtt/core/share.h"
 #include "natsd-front/mqtt/core/streams.h"
 
-#define HANDOVER_WAITS 20u /* brief ones: about a second */
+/* Most short waits, about a second in all, for a session's previous server to unsubscribe from its
+ * consumer. */
+#define HANDOVER_WAITS 20u
 #define FOREACH_PART(p, f) for ((p) = (f)->parts; (p) < (f)->parts + (f)->nparts; (p)++)
 
 static bool
@@ -153,7 +155,9 @@ listen_to(struct mqtt_session *s, struct mqtt_consumer *c, bool shared)
 	    shared ? str_of(c->name) : STR_NONE));
 }
 
-/* Groups of one name with different filters are distinct, so the queue is named by the consumer. */
+/* Subscribes to one NATS subject of a topic filter, and to its consumer's deliveries.  A shared
+ * subscription uses the consumer's name as its queue group, since in MQTT one share name with
+ * different filters makes distinct groups. */
 static enum mqtt_code
 start_part(struct mqtt_device *d, struct mqtt_part *p)
 {
@@ -299,8 +303,9 @@ on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 	inspect(call->session, call->context->json.text, call->tag + 1);
 }
 
-/* The server that had the session takes deliveries until it learns of the move.  They have to be
- * recalled too, or newer ones would overtake them. */
+/* Starts a short wait, and returns true, if the consumer may still be delivering to the server that
+ * had the session before.  Redelivery is requested only after the wait, so that it includes the
+ * messages sent there; otherwise newer ones would overtake them. */
 static bool
 waits_for_peer(const struct mqtt_call *call, struct json_value info)
 {
@@ -315,8 +320,11 @@ waits_for_peer(const struct mqtt_call *call, struct json_value info)
 	return (true);
 }
 
-/* mqtt_flights_recall() has covered the flights that are certainly pending.  PUBRELs that went to an
- * earlier connection would fill their consumer until ack_wait is over. */
+/* Whether a resumed session must ask JetStream to redeliver the consumer's `pending` unacknowledged
+ * messages.  Not for a shared subscription.  Nor if the session has that many deliveries in memory
+ * that are certainly still unacknowledged, since mqtt_flights_recall() requests those individually.
+ * Always for the consumer of PUBRELs: those sent to an earlier connection would otherwise count
+ * against its max_ack_pending until ack_wait is over. */
 static bool
 needs_recall(const struct mqtt_session *s, struct str consumer, uint64_t pending)
 {
@@ -355,7 +363,8 @@ on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_recall(s, r->json);
 }
 
-/* The configuration is empty if making it failed. */
+/* Requests the info of the consumer that the JSON `config` names, in order to restore it.  An empty
+ * `config` means that the caller could not build it. */
 static void
 inspect(struct mqtt_session *s, struct str config, uint64_t attempt)
 {
@@ -392,7 +401,8 @@ mqtt_filters_repair(struct mqtt_session *s)
 			repair(s, p);
 }
 
-/* A filter that this user may not have stays in the session, silent. */
+/* Subscribes to the topic filters of a resumed session.  A filter that the user's permissions
+ * forbid stays in the session, but gets no messages. */
 void
 mqtt_filters_resume(struct mqtt_session *s)
 {

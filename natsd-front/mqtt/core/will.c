@@ -214,8 +214,9 @@ mqtt_will_pack(const struct mqtt_session *s, struct image_mqtt_will *r)
 	return (true);
 }
 
-/* Restores a Will after a hand-over.  The topic is checked only if a client is connected (left_ms
- * is 0): a Will that was loaded from a stored session has none. */
+/* Restores a Will after a hand-over.  Its MQTT topic is validated only if the client is connected
+ * (left_ms is 0), since a Will that was loaded from a stored session has no topic, only a NATS
+ * subject. */
 int
 mqtt_will_unpack(struct mqtt_session *s, const struct image_mqtt_will *r, struct err *e)
 {
