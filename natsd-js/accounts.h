@@ -10,7 +10,7 @@
  * table. */
 void js_accounts_configure(struct jetstream *);
 void js_accounts_unload(struct jetstream *); /* takes all streams out of service */
-void js_accounts_free(struct jetstream *);   /* call after js_accounts_unload */
+void js_accounts_free(struct jetstream *);   /* frees all accounts; call js_accounts_unload first */
 
 /* js_account_update - applies one account's limits from the account table, and tells the front when
  * the account is ready. */

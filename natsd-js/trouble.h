@@ -43,6 +43,7 @@ struct trouble { /* the state of a search for problems; zero it to begin */
 
 /* trouble_write - writes one slice of the JSON member "trouble".  RESULT_OK: it is complete. */
 enum result trouble_write(struct trouble *, struct jetstream *, struct json_out *);
-void trouble_free(struct trouble *); /* also if trouble_write has not finished */
+/* trouble_free - frees the state of a search for problems, finished or not. */
+void trouble_free(struct trouble *);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * Info requests with "natsd_diagnose" (stream/diagnosis.h).  Where no info can be given, the reply is an error
- * that carries the diagnosis.
+ * An info request with "natsd_diagnose" asks why a consumer, mirror or source makes no progress
+ * (stream/diagnosis.h).  This file handles the cases in which no info can be given, such as a hung
+ * disk or a missing leader: the reply is then an error that carries the diagnosis.
  */
 #include "config.h"
 
@@ -10,12 +11,18 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/diagnosis.h"
 
-/* The leader answers first, then the members, then the servers without a replica. */
+/* How long a non-leader delays its reply to a diagnosis request, so that the leader answers first,
+ * then the group's other members, then the servers without a replica. */
 #define MEMBER_NS (200 * NS_PER_MS)
 #define OUTSIDER_NS (800 * NS_PER_MS)
-#define NOTICE_NS (3300 * NS_PER_MS) /* until the silence of a server is noticed */
-#define KEPT_BYTES (4u << 20)	     /* of requests that begin to wait in one second */
-#define REQUEST_BYTES 4096u	     /* counted for each, beside its body */
+/* How long a leader that has died may still count as alive.  A server that sees no fault yet waits
+ * this much longer before it diagnoses a missing leader. */
+#define NOTICE_NS (3300 * NS_PER_MS)
+/* A non-leader keeps "natsd_diagnose" requests, to answer them if no leader can.  It accepts at
+ * most this many bytes of them per second. */
+#define KEPT_BYTES (4u << 20)
+/* Overhead counted against KEPT_BYTES for each waiting request, besides its payload. */
+#define REQUEST_BYTES 4096u
 
 bool
 diagnosis_is_asked(const struct request *rq)
@@ -58,7 +65,8 @@ is_in_contact(const struct asset *a)
 	return (false);
 }
 
-/* Only the meta leader hears from all servers. */
+/* On a server without a replica of `a`, looks for the reason why no replica answers; false: none
+ * found.  Only the meta leader reports them as offline, since only it hears from all servers. */
 static bool
 diagnose_from_outside(const struct cluster *cl, const struct asset *a, struct diagnosis *d)
 {
@@ -95,7 +103,9 @@ write_absence(struct api_call *c, void *arg)
 	return (api_refuse(c, API_CLUSTER_NOT_AVAIL));
 }
 
-/* Most requests are answered by a leader.  They get half of the room, so that those which meet a fault find some. */
+/* Whether this non-leader may keep a diagnosis request, to answer it if no leader does; if so,
+ * charges it to a budget of bytes per second.  Without a known `fault` a leader will probably
+ * answer, so such requests may use only half of the budget. */
 static bool
 take_room(const struct api_call *c, bool fault)
 {
@@ -112,7 +122,10 @@ take_room(const struct api_call *c, bool fault)
 	return (true);
 }
 
-/* A leader that has just died still counts as alive, so a server that sees no fault looks once more. */
+/* On a server that is not the leader, handles a request for a diagnosis (why a consumer, mirror or
+ * source makes no progress).  After a delay, this server replies only if it sees why no leader can
+ * reply.  If it sees no such fault yet, it waits NOTICE_NS longer, since a leader that has just
+ * died still counts as alive.  Returns -1: no reply is sent now. */
 int
 diagnosis_stand_by(struct api_call *c, bool member)
 {

@@ -1,6 +1,6 @@
 /*
- * An orphan is a stream on this server's disk that no assignment refers to.  It is not served and keeps
- * its space, until an operator deletes it.
+ * Handles the API requests that list and delete orphans: streams on this server's disk that no
+ * assignment refers to.  An orphan is not served, and keeps its space until an operator deletes it.
  */
 #include "config.h"
 

@@ -1,5 +1,6 @@
 /*
- * Operators move leaderships, and take servers out of a stream, a consumer or the cluster.
+ * Handles the API requests with which operators make a leader step down, or remove a server from a
+ * stream, a consumer or the cluster.
  */
 #include "config.h"
 
@@ -13,7 +14,7 @@
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
 
-struct asked { /* the bodies of all these requests */
+struct asked { /* the parsed JSON body of any API request that this file handles */
 	struct str peer, peer_id;
 	struct placement placement;
 	int64_t quorum_needed;
@@ -87,7 +88,8 @@ step_down(struct api_call *c, const struct asked *asked)
 		return (api_succeed(c, NULL));
 	if (choose_successor(c, g, &asked->placement, &successor) != 0)
 		return (-1);
-	/* Waiting for that server would hold up the publishes to the consumer's stream. */
+	/* If the consumer's chosen successor is offline, let any member take over.  Waiting for the
+	 * successor would hold up the publishes to the consumer's stream. */
 	if (r != NULL && r->consumer != NULL && successor != 0 && !node_is_online(r->cluster, successor))
 		successor = 0;
 	if (r != NULL)
@@ -116,7 +118,9 @@ refuse_last_copy(struct api_call *c, const struct asset *stream, uint64_t peer)
 	return (-1);
 }
 
-/* An operator who rescues a stream, or has already given up one of its servers, may have no other to replace this one. */
+/* Returns the flags (enum leaving) for removing a server from the asset.  The removal may go ahead
+ * without a replacement (MAY_SHRINK) if no running server has a complete copy, or the stream
+ * already has too few servers.  In those cases the operator may have no spare server. */
 static unsigned
 manner_of(const struct asset *a, enum peer_removal removal)
 {
@@ -161,7 +165,8 @@ api_peer_replace(struct api_call *c)
 
 /* ---- servers leave the cluster ---- */
 
-/* 0: call->why. */
+/* The peer id of the server that the request names.  Returns 0, and sets the call's error, if that
+ * server is not in the meta group. */
 static uint64_t
 server_of(struct api_call *c, const struct asked *asked)
 {
@@ -173,7 +178,8 @@ server_of(struct api_call *c, const struct asked *asked)
 	return (0);
 }
 
-/* The next stream of a walk that takes several turns; NULL: there is none, or the request has yielded. */
+/* Returns the next supported stream in the request's iteration over all assignments.  NULL: none is
+ * left, or the slice is used up and the request continues in a later turn. */
 static struct asset *
 next_stream(struct api_call *c)
 {
@@ -279,7 +285,8 @@ rescue(struct api_call *c, const struct asked *asked)
 	return (0);
 }
 
-/* Every server answers, so a refusal names its server too. */
+/* Handles a rescue request.  Every server replies to it, so an error reply also names its
+ * server. */
 int
 api_rescue(struct api_call *c)
 {

@@ -1,6 +1,7 @@
 /*
- * An API request reaches every server through the system account, with its client in a header.  Each
- * server decides alone whether it is the one to answer.
+ * Decides whether this server is the one to answer a JetStream API request.  Every server gets the
+ * request through the system account, with a header that identifies the client, and decides on its
+ * own.
  */
 #include "config.h"
 
@@ -73,9 +74,9 @@ cluster_client(const struct request *rq)
 }
 
 /* Whether this server leads the group, or may have won an election whose result natsd-js has yet to
- * read from natsd-raft.  The caller then lets the request wait for the result.  A request without
- * an arrival time must not wait, so an unread result does not count for it: nothing would show
- * later that the request was sent to the previous leader. */
+ * read from natsd-raft; the caller then lets the request wait for that result.  The second case is
+ * excluded for a request without an arrival time.  After waiting, it could not be recognised as
+ * older than the election, and might run on both the previous leader and this one. */
 static bool
 may_lead(const struct request *rq, const struct group *g)
 {
@@ -186,8 +187,9 @@ cluster_confirm_refusal(struct api_call *c)
 	c->rq->gate = &c->authority->gate;
 }
 
-/* Returns 0 if the request is for the present leader, and ignores one for its predecessor.  If that
- * is uncertain the client gets an error, since perhaps no other server replies. */
+/* Checks that the API request was not meant for the group's previous leader, and returns 0 if this
+ * leader is to handle it.  A request for the previous leader is dropped silently.  If it could be
+ * for either, the client gets an error, since perhaps no other server replies. */
 static int
 screen_stale(struct api_call *c, const struct replica *r)
 {

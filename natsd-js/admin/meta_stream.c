@@ -1,5 +1,6 @@
 /*
- * The meta leader places streams when they are created, updated or moved.
+ * The meta leader's handling of requests to create, restore, update or move a stream: it chooses
+ * the servers and proposes the assignment.
  */
 #include "config.h"
 
@@ -12,7 +13,8 @@
 
 static const char *const retention_names[] = { "limits", "interest", "workqueue" };
 
-/* Near the client, unless the configuration says where. */
+/* Chooses the servers for a stream, preferably in the requesting client's cluster unless the
+ * configuration names one.  Returns 0, or -1 with the reason in c->why. */
 static int
 place(struct api_call *c, struct stream_config *config, struct placing *p)
 {
@@ -26,7 +28,9 @@ place(struct api_call *c, struct stream_config *config, struct placing *p)
 
 /* ---- new streams ---- */
 
-/* Only a natsd can refuse a backup whose consumers need the support of all servers. */
+/* For a restore: makes a server that supports natsd's own consumer settings the preferred leader,
+ * which receives the backup.  Only such a server can refuse a backup whose consumers use settings
+ * that other members would ignore. */
 static void
 prefer_supporting(struct cluster *cl, struct membership *m)
 {
@@ -66,7 +70,9 @@ meta_create_stream(struct api_call *c, struct stream_config **config)
 	return (propose_for(c, OP_ASSIGN_STREAM, &same));
 }
 
-/* The archive has the state, too; nats-server only needs to find the member. */
+/* Assigns a stream that is to be restored from a backup.  The assignment's restore state is an
+ * empty JSON object apart from `resume`: the backup itself has the stream's state, and nats-server
+ * only checks that the field is present. */
 int
 meta_restore_stream(struct api_call *c, struct stream_config **config, struct str resume)
 {
@@ -152,7 +158,9 @@ plan(struct api_call *c, struct assignment *as, const struct assignment *old)
 	return (0);
 }
 
-/* A host would refuse it too, but the assignment would stay and reserve the bytes. */
+/* Refuses a raised max_bytes that exceeds the capacity of one of the stream's servers.  That server
+ * would refuse it too, but by then the assignment would be committed and keep the bytes
+ * reserved. */
 static int
 check_growth(struct api_call *c, const struct assignment *as, int64_t before)
 {
@@ -189,7 +197,9 @@ meta_update_stream(struct api_call *c, struct stream_config **config)
 
 /* ---- moves ---- */
 
-/* $JS.API.ACCOUNT.STREAM.<verb>.<account>.<stream> is for that account and for the system's. */
+/* Returns the assignment of the stream that a move request names; NULL: the call is refused.  The
+ * form $JS.API.ACCOUNT.STREAM.<verb>.<account>.<stream> is accepted only from the named account and
+ * the system account. */
 static const struct assignment *
 stream_to_move(struct api_call *c)
 {
@@ -254,7 +264,8 @@ api_stream_move(struct api_call *c)
 	return (rc);
 }
 
-/* origin: a configuration with nothing but the placement and retention to return to. */
+/* Cancels a stream's move by proposing a return to its original servers.  `origin` holds only the
+ * original placement and retention. */
 static int
 cancel(struct api_call *c, struct stream_config **origin)
 {

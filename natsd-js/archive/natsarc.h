@@ -15,7 +15,7 @@
 #define NATSARC_STATE STR("state.json")
 #define NATSARC_CONSUMERS "consumers/"
 
-struct natsarc { /* a reader; zeroed, but for the first member */
+struct natsarc { /* The state of reading an archive.  To begin, set `loader` and zero the rest. */
 	struct loader *loader;
 	bool has_state;
 	uint64_t first_seq;
@@ -24,8 +24,8 @@ struct natsarc { /* a reader; zeroed, but for the first member */
 	struct saved_reading reading;
 };
 
-/* natsarc_step - loads the entry at the front of *in, behind the magic, and advances *in.  The entry of a
- * consumer may take several calls. */
+/* natsarc_step - loads the next archive entry from *in, and advances *in.  The caller must have
+ * skipped the archive's magic number.  A consumer's entry may take several calls. */
 enum result natsarc_step(struct natsarc *, struct str *in, struct err *);
 
 /* natsarc_write - appends an entry, whose name is the subject.  -1: no memory. */

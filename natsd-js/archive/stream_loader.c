@@ -9,7 +9,8 @@
 #include "natsd-js/stream/task.h"
 
 #define CONSUMERS_BYTES_MAX ((size_t)512 << 20)
-#define CONSUMER_BYTES_LEAST 512u /* that each entry counts, however short */
+/* Overhead that each consumer entry counts towards CONSUMERS_BYTES_MAX, beyond its own size. */
+#define CONSUMER_BYTES_LEAST 512u
 
 int
 loader_begin(struct loader *l, struct store *store, struct str account,
@@ -52,7 +53,8 @@ loader_reach(struct loader *l, uint64_t seq, int64_t time)
 	}
 }
 
-/* It will stand in protocol lines. */
+/* Whether the subject can be sent in a MSG line: it has no white space, and is neither empty nor
+ * too long. */
 static bool
 is_deliverable(struct str subject)
 {
@@ -130,7 +132,8 @@ consumer_id(struct loader *l)
 	return (l->consumer_id);
 }
 
-/* Moves the last chunk of the deliveries from the list to the store. */
+/* Stores the last part of a restored consumer's pending deliveries, and removes it from s->list.  A
+ * part covers one range of CONSUMER_CHUNK stream sequences. */
 static int
 store_last_deliveries(struct loader *l, struct saved_state *s, struct err *err)
 {
@@ -167,7 +170,8 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 	else
 		progress_start(p, c.config->opt_start_seq > 0 ? c.config->opt_start_seq : 1);
 	p->lasts_until = p->lasts_until < l->last_seq ? p->lasts_until : l->last_seq;
-	/* It has seen messages that the copy lacks; new ones will get their sequences. */
+	/* The consumer was saved with a position beyond the restored stream's last message.  Move
+	 * it back, or it would skip the new messages that get those sequences. */
 	if (p->delivered.number > 0 && p->delivered.seq > l->last_seq) {
 		p->next_seq = l->last_seq + 1;
 		p->delivered.seq = l->last_seq;
@@ -194,7 +198,8 @@ loader_store_consumers(struct loader *l, struct err *err)
 			rc = store_last_deliveries(l, &c->state, err);
 		} else {
 			STEPS_UNIT(rc = loader_store_consumer(l, c, err));
-			consumer_config_free(c->config); /* here, so that it is part of the slice */
+			/* Freed one by one, to spread the cost over turns. */
+			consumer_config_free(c->config);
 			c->config = NULL;
 			l->consumers_stored++;
 		}

@@ -10,7 +10,7 @@
 
 #define WAITING_MAX (((size_t)64 << 20) + S2_CHUNK_MAX)
 #define SLICE_NS NS_PER_MS
-#define STEPS_PER_LOOK 16u /* at the clock */
+#define STEPS_PER_LOOK 16u /* steps of work between two readings of the clock */
 
 struct queue {
 	struct buf bytes;

@@ -17,27 +17,45 @@
 #include "natsd-js/stream/stream_info.h"
 
 #define RESUMABLE_NS (600 * NS_PER_S)
-#define SPREADING_NS (60 * NS_PER_S) /* for each consumer to reach its replicas */
+/* How long the reply to a restore waits for each restored consumer to get its replicas. */
+#define SPREADING_NS (60 * NS_PER_S)
 #define REPLIES_MAX ((size_t)1 << 20)
-#define BYTES_MAX (UINT64_C(1) << 56) /* keeps the sums of used bytes from wrapping */
+/* Largest size of a stream to restore, so that adding it to the storage totals cannot overflow. */
+#define BYTES_MAX (UINT64_C(1) << 56)
 
 struct receiver {
 	struct transfer t;
-	enum { READING, WRITING /* the store's files */, SHOWN, FAILED } phase;
+	enum {
+		READING, /* the backup is being received and unpacked */
+		WRITING, /* the store is writing the stream's files */
+		SHOWN,	 /* the restored stream is visible to clients */
+		FAILED	 /* the restore has failed; `why` has the reason */
+	} phase;
 	const struct restore_ops *ops;
 	struct stream_config *config;
 	struct loader loader;
 	struct unpack *unpack;
 	struct api_failure why;
 	uint64_t received; /* bytes of chunks */
-	uint64_t counted;  /* bytes that count as used in account and lane */
-	struct buf replies; /* of chunks that are not answered yet, each followed by a blank */
-	bool unpacked;	      /* only its consumers are left to store */
-	struct str end_reply; /* empty until the end has come */
-	struct str resume;    /* the client's token; empty: none */
-	int64_t gives_up_at;  /* 0: it does not wait for the client */
-	struct name_walk spread; /* over the consumers that the reply waits for */
-	int64_t spread_until;	      /* for the current one; 0: the wait has not begun */
+	/* Bytes that this restore has added to used_bytes of its account and its lane. */
+	uint64_t counted;
+	/* The reply subjects of the chunks that are not acknowledged yet, each followed by a
+	 * space. */
+	struct buf replies;
+	/* The whole backup has been read; only its consumers may be left to store. */
+	bool unpacked;
+	/* Reply subject of the empty chunk that ends the client's upload; empty until that
+	 * arrives. */
+	struct str end_reply;
+	/* The token with which the client can resume an interrupted restore; empty: none. */
+	struct str resume;
+	int64_t gives_up_at;  /* when to stop waiting for the client's next chunk; 0: not waiting */
+	/* Iterates over the restored consumers; the reply to the restore waits for each to get its
+	 * replicas. */
+	struct name_walk spread;
+	/* The reply to a restore waits for each restored consumer in turn to get its replicas.
+	 * This is the deadline for the current consumer; 0: that wait has not begun. */
+	int64_t spread_until;
 };
 
 static struct request
@@ -136,7 +154,9 @@ on_cancel(struct transfer *t)
 
 /* ---- reading ---- */
 
-/* What the archive announces counts from the start, so that one too large is refused early. */
+/* Charges the stream being restored to its account, and returns whether the storage limits allow
+ * it.  At least the size that the archive declares is charged, so that an oversized backup is
+ * refused early. */
 static bool
 fits_limits(struct receiver *x)
 {
@@ -165,7 +185,8 @@ complete(struct receiver *x, struct err *err)
 	int64_t most = js_account_limits(x->t.account, x->config->num_replicas)->max_consumers;
 	enum result result;
 
-	/* The stream's own limit may have been lowered below the consumers that it had. */
+	/* Check only the account's max_consumers.  A valid backup may exceed the stream's own
+	 * max_consumers, which may have been lowered after the consumers were created. */
 	if (most > 0 && x->loader.consumers.count > most)
 		return (result_of(err_set(err, "maximum consumers limit reached")));
 	x->unpacked = true;
@@ -175,7 +196,8 @@ complete(struct receiver *x, struct err *err)
 	return (result_of(loader_complete(&x->loader, err)));
 }
 
-/* RESULT_OK: all input is read, or the restore has failed. */
+/* Unpacks one slice of the received backup and, at its end, stores the consumers.  RESULT_OK: all
+ * input so far is read, or the restore has failed.  Any other result means that work remains. */
 static enum result
 read_slice(struct receiver *x)
 {
@@ -218,7 +240,10 @@ take_annex(const struct receiver *x, struct js_stream *s)
 		annex_apply(s, pick_document(buf_str(&x->loader.annex)));
 }
 
-/* Name, subjects and limits were not held meanwhile.  The stream's files must not count against its own limit. */
+/* Checks the restored stream's name, subjects and limits again, since other streams may have
+ * claimed them during the transfer.  The storage limit can depend on the free disk space plus
+ * JetStream's usage.  So during the check the restored files count as usage at their full size on
+ * disk, or they would lower that limit. */
 static int
 check_again(struct receiver *x, struct api_call *call)
 {
@@ -290,7 +315,8 @@ await_replicas(struct receiver *x, const struct js_stream *s)
 	return (RESULT_OK);
 }
 
-/* The reply counts the stream's consumers. */
+/* Waits until the restored stream's consumers are loaded and have reached their replicas, because
+ * the reply to the restore includes their number. */
 static enum result
 await_consumers(struct receiver *x)
 {

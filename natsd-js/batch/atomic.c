@@ -1,5 +1,7 @@
 /*
- * Atomic batches: the headers Nats-Batch-Id, Nats-Batch-Sequence and, on the last, Nats-Batch-Commit.
+ * Checks the messages of an atomic batch, and collects them until the last one starts the batch's
+ * commit.  Each has the headers Nats-Batch-Id and Nats-Batch-Sequence; the last also has
+ * Nats-Batch-Commit.
  */
 #include "config.h"
 

@@ -130,7 +130,9 @@ recount(struct asset *a)
 	book(a, 1);
 }
 
-/* A consumer's number of replicas depends on that of its stream, and on its retention. */
+/* Updates what the asset adds to the resource totals of its account and servers.  If a stream's
+ * replica count or retention policy has changed, its consumers are updated too, since their replica
+ * counts depend on both. */
 void
 tally_update(struct asset *a)
 {

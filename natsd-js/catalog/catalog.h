@@ -183,11 +183,11 @@ struct cluster {
 	 * NULL if there is none.  Such assets move to the back of the queue, so a pass over the
 	 * queue stops on reaching this one. */
 	struct asset *first_waiting;
-	/* Number of streams and consumers that were tried and must wait to be matched to their
-	 * assignments. */
+	/* Number of streams and consumers whose assignment this server could not carry out yet, and
+	 * will retry. */
 	uint32_t waiting_assets;
-	/* The WAIT_* events upon which the waiting streams and consumers are again matched to their
-	 * assignments. */
+	/* The WAIT_* events upon which this server retries the assignments that it could not carry
+	 * out yet. */
 	unsigned settle_events;
 	struct visits visits[VISIT_KINDS];
 

@@ -16,9 +16,8 @@ struct node {
 	bool dated;	/* a nats-server before 2.15, which refuses snapshots with sources */
 	/* The server ignores the consumer settings that only natsd has (support.h). */
 	bool plain;
-	/* As meta leader, the server assigns a restored consumer only if the request has the
-	 * consumer's whole state.  It ignores the short request of offer_consumer
-	 * (cluster/adopt.c). */
+	/* As meta leader, the server ignores a request to assign a restored consumer if that
+	 * request omits the consumer's state (offer_consumer in cluster/adopt.c). */
 	bool ignores_offers;
 	/* As a stream's leader, the server cannot send its message ids and removed sequences to a
 	 * follower (replica/reconcile.h). */
@@ -36,8 +35,9 @@ struct node {
 	bool stopped;
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t met_at;
-	/* Until this time the server counts as part of another cluster although it is in our meta
-	 * group, because the leader of a separately founded one lists it too. */
+	/* Until this time the server is treated as belonging to another cluster.  It is a member of
+	 * our meta group, but the leader of a separately founded meta group also lists it as a
+	 * member. */
 	int64_t claimed_until;
 	/* When the server's last STATSZ arrived, and its last message to natsd-raft. */
 	int64_t heard_at, contact_at;
@@ -55,7 +55,8 @@ void nodes_mark_foreign(struct cluster *, uint64_t id, bool by_leader);
 void nodes_clear_foreign(struct cluster *);
 void nodes_free(struct cluster *);
 
-/* node_of - never returns NULL: an unknown id gives an empty node without a name. */
+/* node_of - what is known about the server with this id.  Never NULL: an unknown id gives an empty
+ * node without a name. */
 const struct node *node_of(const struct cluster *, uint64_t id);
 bool node_is_online(const struct cluster *, uint64_t id);
 /* node_is_in_contact - whether the server is online and natsd-raft has heard from it in the last
@@ -78,8 +79,9 @@ struct str cluster_name(const struct cluster *);
 enum allegiance { ALLEGIANCE_OURS, ALLEGIANCE_UNKNOWN, ALLEGIANCE_FOREIGN };
 enum allegiance node_allegiance(struct cluster *, uint64_t id);
 
-/* node_local_time - the monotonic time at which that server's clock had this reading, or slightly later.
- * In the future if that is not known. */
+/* node_local_time - converts a reading of the clock of server `id` to our monotonic time; the
+ * result may be slightly late.  If the offset between the clocks is unknown, the result lies in the
+ * future. */
 int64_t node_local_time(const struct cluster *, uint64_t id, int64_t reading);
 
 /* node_tag - the server's first tag that equals `text` or, with `prefix`, begins with it, ignoring

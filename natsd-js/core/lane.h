@@ -43,17 +43,20 @@
  * once, just before the commit. */
 struct dirty {
 	TAILQ_ENTRY(dirty) link;
-	enum result (*flush)(struct dirty *); /* WAIT_ROOM: the rest goes into the next commit */
+	/* Writes the object's state to the store.  WAIT_ROOM: not all of it fits, and the rest goes
+	 * into the next commit. */
+	enum result (*flush)(struct dirty *);
 	bool listed;
 };
 
 /* State of a bypass: one piece of work that tries to send its output without waiting for a commit
- * of the file store.  The sizes and `promises` are the lane's values from before that work, and
- * serve to tell its output and changes from earlier ones. */
+ * of the file store.  It records the lane's state from before that work, so that the work's own
+ * output and changes can be told from earlier ones. */
 struct bypass {
 	bool active, cancelled;
-	/* Placeholder in the lane's list of objects with unsaved changes.  The entries after it
-	 * were added by the current piece of work. */
+	/* A marker in the lane's list of objects with unsaved changes.  The entries after it were
+	 * added by the operation that is now trying to send its output without waiting for a
+	 * commit. */
 	struct dirty start;
 	size_t held, staged, dirty_bytes;
 	bool promises;
@@ -129,7 +132,9 @@ struct lane {
 	int64_t trim_at;
 	bool lazy;    /* commits without output may be delayed: a Raft log has their changes */
 	bool carried; /* the open commit was copied to shared memory, and is not synced yet */
-	/* Number of the last commit with work whose output was sent without waiting for it. */
+	/* Output about state that need only survive a crash of natsd-js may be sent before its
+	 * commit is durable (lane_bypass.c).  This is the number of the last commit for which that
+	 * was done. */
 	uint64_t bypassed;
 	/* A commit that no output waits for may stay open until this monotonic time. */
 	int64_t submit_at;
@@ -143,8 +148,10 @@ struct lane {
 	/* In the lane of file streams: the lane of memory streams, through which goes the output
 	 * that need not wait for a disk. */
 	struct lane *memory;
-	/* The position in the outbox of `memory` after the last output that this lane has passed to
-	 * it.  To keep output in order, this lane neither commits nor sends until that is sent. */
+	/* The lane of file streams sends output that need not wait for the disk through the outbox
+	 * of the memory streams' lane.  This is the position in that outbox after the last such
+	 * output.  To keep the order, the file lane neither commits nor sends until everything
+	 * before this position is sent. */
 	uint64_t memory_end;
 	/*
 	 * In the lane of memory streams: copies of changes to file streams whose replies were sent
@@ -271,8 +278,9 @@ int64_t lane_due(struct lane *, int64_t now);
 void lane_fork(struct lane *);
 void lane_join(struct lane *);
 
-/* lane_backlog - bytes of unsent output.  While lanes run on their own threads, it assumes that
- * each holds back as much as this one. */
+/* lane_backlog - estimates the bytes of unsent output of all the store's lanes: their shared
+ * outbox, plus each lane's private buffer (`held`).  Other lanes may be running on other threads,
+ * so their buffers are assumed to be as full as this lane's. */
 static inline uint64_t
 lane_backlog(const struct lane *l)
 {
@@ -320,7 +328,8 @@ lane_awaits_bypass_output(const struct lane *first)
 void lane_publish(struct lane *, struct frame_pub *);
 /* lane_deliver - as lane_publish, for a consumer's delivery, which may leave before the sync. */
 void lane_deliver(struct lane *, struct frame_pub *);
-/* lane_tell_raft - as lane_publish, for a frame to natsd-raft. */
+/* lane_tell_raft - queues a frame for natsd-raft in the lane's outbox, where it waits for the
+ * commit, and sets its serial number. */
 void lane_tell_raft(struct lane *, struct frame_group *);
 void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);

@@ -1,16 +1,18 @@
 /*
- * Work whose output leaves without waiting for a commit of the file store (lane.h).
+ * Sends replies and deliveries without waiting for the file store's commit, if the state that they
+ * change need only survive a crash of natsd-js, not of the whole server.
  *
- * Its changes join the open commit as usual.  To survive a crash, a copy of them is kept as a memo
- * (memos.h) of the memory lane:
+ * The changes join the open commit as usual.  A copy of them is also kept in shared memory
+ * (memos.h), by the lane of the memory streams:
  *
  *	i64 time, u64 the stream's uid, u64 the copy's number, u64 the end of the file lane's
  *	outbox, str16 account, str16 stream, and the changes as stream_copy_keys writes them
  *
- * A stream's copies are numbered, and BYPASS_KEY stores the last number in the same commit as the
- * changes.  So after a crash, exactly the copies with higher numbers are restored.  A copy is
- * ignored if a commit has recorded a later outbox position: either that commit has the changes, or
- * an earlier release made it without knowing the copy, which is then outdated.
+ * A stream's copies are numbered, and the last number is stored under BYPASS_KEY in the same commit
+ * as the changes.  So after a crash, exactly the copies with higher numbers are restored.  A copy
+ * is ignored if the store has a commit with a later outbox position.  Either that commit has the
+ * changes, or an older natsd that does not read such copies has run in between, so the copy is
+ * outdated.
  */
 #include "config.h"
 
@@ -50,10 +52,15 @@ flush_nothing(struct dirty *d)
 	return (RESULT_OK);
 }
 
-/* Whether work on a file stream may send its output before the commit, through the lane of memory
- * streams.  To keep the order, the stream's earlier output must have been sent; `part` is the value
- * of lane.part when that was queued.  The memory lane must have no backlog either, since the file
- * store cannot commit until the passed output is sent. */
+/*
+ * Whether a file stream's output may go through the outbox of the memory streams, and so skip the
+ * wait for the file store's commit.
+ *
+ * The stream's earlier output must have been sent, or it would be overtaken.  A lane sends output
+ * in numbered batches, and `part` is the last batch with output of this stream.  The memory
+ * streams' outbox must also have no backlog, since the file store cannot commit until the diverted
+ * output is sent.
+ */
 static bool
 may_bypass_commit(struct lane *l, uint64_t part)
 {

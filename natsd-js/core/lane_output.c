@@ -1,6 +1,6 @@
 /*
- * The entries of a lane's outbox: appended, recovered, sent.  Most are encoded frames, with the
- * frame's type.
+ * Appends entries to a lane's outbox, sends them after their commit, and recovers them after a
+ * crash.  Most entries are encoded frames, whose entry type is the frame's type.
  */
 #include "config.h"
 
@@ -264,10 +264,10 @@ lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg
 	}
 }
 
-/* For a large publish, an earlier release queued both a success and a failure reply, each after a
- * struct condition.  Returns whether to send the reply after `c`.  The failure reply is never sent.
- * The success reply is, unless the journal showed a failed write at startup, which may have been
- * this message's. */
+/* Whether to send a conditional reply that an earlier release of natsd-js left in the outbox.  For
+ * a large publish, that release queued both a success and a failure reply; `c` says which this is.
+ * The failure reply is never sent.  The success reply is sent unless the journal showed a failed
+ * write at startup, which may have been this message's. */
 static bool
 holds(const struct lane *l, const struct condition *c)
 {

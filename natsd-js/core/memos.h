@@ -22,7 +22,8 @@ typedef void memo_reader(void *arg, struct str memo);
 void memos_load(struct memos *, memo_reader *read, void *arg);
 void memos_add(struct memos *, struct str memo);
 
-/* memos_advance - sets the clock by which the memos expire, and removes the file once all have. */
+/* memos_advance - sets the current time, against which the saved records (memos) expire.  Removes
+ * their file if all of them have expired. */
 void memos_advance(struct memos *, int64_t clock);
 
 #endif

@@ -1,11 +1,14 @@
 /*
- * timer - the scheduler: work runs at a time, or when the event happens that it waits for.
+ * timer - the scheduler: runs work at a given time, or when an awaited event occurs.
  *
- * Times are nanoseconds of the monotonic clock.  A timer whose work is unfinished (base/result.h) calls timer_resume().
- * Whoever ends a reason to wait calls js_signal(), and the turn passes those events to timers_wake().  An event does
- * not say which stream it concerns, so woken work checks again, as with a condition variable.  No wait lasts longer
- * than WAIT_LIMIT_NS, so that a forgotten signal costs only time.  Builds with kill points abort on one (check.c).  Work that
- * also has a deadline must therefore name it, with timer_advance().
+ * Times are nanoseconds of the monotonic clock.  Work that cannot finish passes its result, such as
+ * WAIT_ROOM (base/result.h), to timer_resume().  Code that removes the obstacle calls js_signal(),
+ * and the event loop then calls timers_wake().  An event does not say which stream it concerns, so
+ * woken work checks again, as with a condition variable.
+ *
+ * Every wait times out after WAIT_LIMIT_NS, so a forgotten js_signal() only causes a delay.  Builds
+ * with kill points abort if they detect a forgotten signal (check.c).  So work that has a deadline
+ * must set it with timer_advance(), and not rely on that timeout.
  */
 #ifndef NATSD_JS_CORE_TIMER_H
 #define NATSD_JS_CORE_TIMER_H
@@ -95,12 +98,15 @@ void timer_advance(struct timers *, struct timer *, int64_t at);
 
 /*
  * timer_resume - reschedules work by its result: for the next turn (RESULT_AGAIN), for a WAIT_*
- *	event, or WAIT_LIMIT_NS after a failure.  An earlier time and other awaited events stay in
- *	force.  RESULT_OK sets nothing.
+ * event, or WAIT_LIMIT_NS after a failure.  If the timer is already set for an earlier time or for
+ * other events, those stay in force.  RESULT_OK sets nothing.
+ *
  * timer_wait - has the timer fire at any of the events, or after WAIT_LIMIT_NS.
+ *
  * timers_wake - makes the timers due that wait for one of the events; if the slice ends, later
- *	calls continue.  A busy server signals WAIT_ROOM and WAIT_PEER in every turn, so beyond
- *	CROWD_SIZE the timers that wait only for those are delayed.
+ * calls continue.  A busy server signals WAIT_ROOM and WAIT_PEER in every turn.  So of the timers
+ * that wait for nothing else, only the first CROWD_SIZE fire at once, and the rest after
+ * CROWD_DELAY_NS.
  */
 void timer_resume(struct timers *, struct timer *, enum result, int64_t now);
 void timer_wait(struct timers *, struct timer *, unsigned events, int64_t now);
@@ -108,8 +114,10 @@ void timers_wake(struct timers *, unsigned events, int64_t now);
 
 /*
  * timers_next - when the first timer is due.
- * timers_fire - stops that timer and calls it.  Returns 0, unless its wait had timed out and the
- *	work could go on nevertheless; then it returns the events that nobody has signalled.
+ *
+ * timers_fire - stops that timer and calls it.  Normally returns 0.  If the timer's wait for WAIT_*
+ * events timed out, yet its callback did not have to wait again, a wake-up was missed; those events
+ * are then returned.
  */
 int64_t timers_next(const struct timers *);
 bool timers_next_is_local(const struct timers *);

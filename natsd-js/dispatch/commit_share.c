@@ -4,14 +4,23 @@
 
 #include "natsd-js/dispatch/commit_share.h"
 
-#define SHARE_LEAST (UINT64_C(256) << 10) /* bytes */
-#define NS_PER_BYTE 2			  /* of the fastest commit */
-#define MESSAGE_BYTES 512u		  /* the work on any message takes as long as writing so many */
-#define MEMORY_NS NS_PER_S		  /* for which an account counts as light or heavy */
-#define READ_AHEAD_NS (4 * NS_PER_MS)	  /* for which reading the rings comes before a new share */
+/* Bytes that a busy account may publish into one commit, however fast the disk is. */
+#define SHARE_LEAST (UINT64_C(256) << 10)
+/* A busy account may add one byte to a commit for every NS_PER_BYTE ns that the disk's fastest
+ * commit took. */
+#define NS_PER_BYTE 2
+/* Bytes charged to an account's share of a commit for each message, on top of its payload, for the
+ * fixed cost of handling it. */
+#define MESSAGE_BYTES 512u
+/* How long an account stays classed as a light or a heavy publisher. */
+#define MEMORY_NS NS_PER_S
+/* Longest time for which a busy account's publishes are held back so that the hub can first read
+ * other requests from its rings. */
+#define READ_AHEAD_NS (4 * NS_PER_MS)
 #define PARKED_MAX (UINT64_C(16) << 20)
 
-/* The publishes of a replicated stream wait for its log, and have a gate. */
+/* Whether this publish counts against its account's share of a commit.  Publishes to a replicated
+ * stream (rq->gate is set) do not, since they wait for its Raft log instead. */
 static bool
 has_share(const struct request *rq)
 {
@@ -24,7 +33,8 @@ share_of(const struct lane *l)
 	return (MAX(SHARE_LEAST, (uint64_t)(l->first->fastest_ns / NS_PER_BYTE)));
 }
 
-/* The share only delays: it must not fill a queue until that refuses. */
+/* Whether more publishes of the account may be queued for exceeding its share of a commit.  That
+ * limit must only delay them, so it is waived if the queue might fill up and refuse requests. */
 static bool
 may_park(const struct js_account *a)
 {
@@ -42,9 +52,14 @@ share_is_spent(struct request *rq)
 
 	rq->crowds = js->now < (js->light.account == a->id ? js->light.other_until : js->light.until) &&
 	    js->now < a->share.heavy_until && has_share(rq);
-	if (!rq->crowds || rq->lane->first->carried || !may_park(a)) /* a carried commit stays open for long */
+	/* Do not defer the publish to the next commit if the open one is `carried`, that is, saved
+	 * in shared memory instead of being written to disk.  Such a commit stays open for long, so
+	 * the publish would wait too long. */
+	if (!rq->crowds || rq->lane->first->carried || !may_park(a))
 		return (false);
-	if (a->share.commit == rq->lane->first->in_flight.number) /* or a small publish would wait for two shares */
+	/* The account has publishes in the commit being written, so it adds none to the next one
+	 * yet.  Otherwise another account's small publish would wait for two large commits. */
+	if (a->share.commit == rq->lane->first->in_flight.number)
 		return (true);
 	if (a->share.commit == rq->lane->open && a->share.bytes >= share_of(rq->lane))
 		return (true);

@@ -24,7 +24,9 @@ lane_for(const struct request *rq)
 	const struct js_stream *s = rq->stream;
 
 	/*
-	 * Cluster requests, urgent ones and those backed by a Raft log do not wait for the store.
+	 * No wait for the disk is needed if a Raft log's commit already holds the reply back
+	 * (rq->gate), or if the request comes from another server, is marked urgent, or reads a
+	 * replicated stream.
 	 */
 	if (rq->gate != NULL || (rq->kind & (REQUEST_CLUSTER | REQUEST_URGENT)) ||
 	    (s != NULL && stream_is_replicated(s) && (rq->kind & REQUEST_READS)))
@@ -132,8 +134,9 @@ repair_fails(const struct js_stream *s)
 	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS);
 }
 
-/* Returns the storage fault for which the request must be refused, or NULL.  Requests run in order,
- * so one that waited for the fault to end would block a later removal that could end it. */
+/* Returns the storage fault, such as a full disk, for which the request must be refused, or NULL.
+ * The request cannot wait instead: requests run in order, so it would block a later purge or
+ * deletion that could end the fault. */
 static const char *
 refusal_of(const struct request *rq)
 {

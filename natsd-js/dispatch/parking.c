@@ -155,8 +155,9 @@ retry_first(struct request_queue *q)
 	steps_take(RETRY_STEPS);
 	request_route(rq);
 	batches_wait = rq->stream != NULL && rq->stream->batches[0].count + rq->stream->batches[1].count > 0;
-	/* queue_of() may choose the account's queue, to keep a request behind earlier ones there.
-	 * This request was first in its queue, so it can go straight to its stream's. */
+	/* Choose the queue in which the request belongs now.  queue_of() may put a stream's request
+	 * into the account's queue, so that it cannot overtake older requests there.  That is
+	 * unnecessary for this request, which was the oldest in its queue. */
 	own = rq->stream != NULL && !rq->slow ? &rq->stream->requests.parked : queue_of(rq);
 	if (own != q)
 		request_drop_lookup(rq);

@@ -196,7 +196,8 @@ threshold(uint64_t usual, int64_t limit)
 	return (limit > 0 && (uint64_t)limit / 2 < usual ? (uint64_t)limit / 2 : usual);
 }
 
-/* The bytes that one group's log may hold without being compacted soon. */
+/* Each Raft group's equal share of the space for logs, in bytes.  A log that outgrows its share is
+ * compacted after a much shorter delay than usual. */
 static uint64_t
 log_share(const struct group *g)
 {
@@ -340,7 +341,9 @@ rest_of(struct group *g, uint64_t index, struct str items)
 		g->applied.items = 0;
 	for (uint32_t i = 0; i < g->applied.items; i++)
 		if (!group_item_next(&in, &done.type, &done.bytes) || done.type == ITEM_SNAPSHOT) {
-			g->applied.items = 0; /* a snapshot has taken the entry's place */
+			/* A snapshot has replaced the partly applied entry at this index, so skip
+			 * no items. */
+			g->applied.items = 0;
 			return (rd_of(items.p, items.n));
 		}
 	return (in);
@@ -510,8 +513,9 @@ take_status(struct group *g, const struct frame_group *f)
 		expect_log_from_start(g);
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
 		g->ready = st.leader == g->js->groups->self ? st.last : st.commit;
-	/* This member has not caught up before it has applied the log's snapshot.  The test above
-	 * misses a snapshot that the leader sends while GROUP_CATCHING_UP is not set. */
+	/* g->ready, the index that this member must apply to count as caught up, has to cover the
+	 * log's snapshot.  Raise it with every status, since the leader may send a snapshot while
+	 * GROUP_CATCHING_UP is not set. */
 	g->ready = MAX(g->ready, st.snapshot);
 	keep_peers(g, st.peers);
 	g->status = st;

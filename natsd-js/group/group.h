@@ -2,9 +2,10 @@
  * group - natsd-js's end of a replicated log, which natsd-raft keeps.
  *
  * The leader proposes items, and every member applies the committed ones in order.  Frames to
- * natsd-raft leave through the outbox of the memory lane, so a request that is finished in that lane
- * is proposed exactly once, whenever natsd-js dies.  Proposals are kept until they are applied, and
- * sent again if natsd-raft restarts and keeps its term.
+ * natsd-raft go through the outbox of the lane of memory streams.  A request in that lane is marked
+ * as finished in the same commit that queues its proposal, so it is proposed exactly once even if
+ * natsd-js crashes.  Proposals are kept until they are applied, and sent again if natsd-raft
+ * restarts and keeps its term.
  *
  *	group.c		opening, status, applying, compaction
  *	group_lead.c	proposals, and output that waits for them
@@ -42,7 +43,8 @@ struct group_ops {
 	 * now.  After an unfinished result it is called again with the same buffer, and nothing is
 	 * applied in between. */
 	enum result (*snapshot)(struct group *, struct buf *);
-	/* lost - natsd-raft no longer has what was applied; the log comes from its start.  May be NULL. */
+	/* lost - called when natsd-raft has lost log entries that natsd-js has already applied.
+	 * The log is then delivered again from its start.  May be NULL. */
 	void (*lost)(struct group *);
 };
 
@@ -57,14 +59,17 @@ struct groups { /* all Raft groups of this server */
 	TAILQ_HEAD(, group) list;
 	struct timer open_timer; /* reopens the groups in slices after natsd-raft restarts */
 	uint64_t opened;
-	/* Bytes that logs may take before they are compacted; a fraction of natsd-raft's budget. */
+	/* A fraction of the bytes that natsd-raft allows for all logs.  natsd-js derives from it
+	 * how large each log may grow before it is compacted. */
 	uint64_t log_budget;
 	/* Id of the encryption key of natsd-raft's files; 0 if they use several, or it is not
 	 * reported yet. */
 	uint64_t key_id;
 	/* Bytes of unapplied proposals and of the output that waits for them, over all groups. */
 	uint64_t in_flight;
-	struct buf flight_limits; /* the data of the last GROUP_FLIGHT_LIMITS frame */
+	/* For each server that is short of disk space, the most bytes that should be in flight to
+	 * it: the data of natsd-raft's last GROUP_FLIGHT_LIMITS frame. */
+	struct buf flight_limits;
 	/* natsd-raft has reported every election that this server won before this time; 0: no
 	 * report yet. */
 	int64_t reported_at;
@@ -208,7 +213,8 @@ void group_reassign(struct group *, uint32_t traffic_account, const struct peers
 void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
 void group_take_frame(struct jetstream *, const struct frame_group *);
 
-/* groups_have_unread_election - natsd-raft has won the election of some group, and its status has yet to be read. */
+/* groups_have_unread_election - whether this server has become the leader of some group, and
+ * natsd-js has yet to read the status frame in which natsd-raft reports that. */
 bool groups_have_unread_election(const struct jetstream *);
 
 /* group_is_elected - this server is the leader, though perhaps not ready.
@@ -225,7 +231,8 @@ bool group_hears_leader(const struct group *);
 /* group_owns_entry - this server led the term of the entry that is being applied.  It alone replies and republishes
  * for that entry, whoever leads now. */
 bool group_owns_entry(const struct group *);
-const struct group_peer *group_peer(const struct group *, uint64_t id); /* never NULL */
+/* The peer's state; all zero, never NULL, for an unknown id. */
+const struct group_peer *group_peer(const struct group *, uint64_t id);
 /* group_peers - the peers that have all the PEER_* bits of `state`. */
 struct peers group_peers(const struct group *, unsigned state);
 
@@ -243,8 +250,8 @@ enum admission {
 	/* Proposals for removals, expiry and dead letters.  They may exceed the normal limit on the
 	 * bytes of unapplied proposals by a reserve. */
 	ADMIT_RESERVE,
-	/* The proposal of a stream message.  It may exceed the normal limit on the bytes of
-	 * unapplied proposals by a reserve, but the Raft logs must have space for it. */
+	/* The proposal of a stream message.  It has a higher limit on the bytes of unapplied
+	 * proposals than ADMIT_BULK, but waits or is refused while the Raft logs lack space. */
 	ADMIT_MESSAGE,
 };
 

@@ -56,7 +56,7 @@ call_inbox(const char *prefix, char out[CALL_INBOX_MAX])
 
 /* ---- calls ---- */
 
-/* That token of a reply's subject; 0: it is no number. */
+/* Parses token number `place` (from 0) of the message's subject as a number; 0 if it is none. */
 static uint64_t
 number_in(const struct request *rq, unsigned place)
 {
@@ -147,7 +147,8 @@ call_send_through(const struct call *call, struct gate *gate, struct lane *lane,
 	    &(struct frame_pub){ .account = ACCOUNT_SYSTEM, .subject = subject, .reply = str_of(reply), .payload = body });
 }
 
-/* The request of a stream leaves when what that stream has stored is durable. */
+/* Sends a request to another server.  If the call belongs to a stream, the request leaves only when
+ * that stream's changes so far are durable. */
 void
 call_send(const struct call *call, struct str subject, uint64_t part, struct str body)
 {

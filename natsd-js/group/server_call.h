@@ -13,7 +13,7 @@
 #define CALL_INBOX_MAX 24u
 #define CALL_SUBJECT_MAX (3 * JS_NAME_MAX + 64)
 
-struct calls { /* of this server */
+struct calls { /* this server's open requests to other servers, and the inbox for their replies */
 	char inbox[CALL_INBOX_MAX];
 	struct endpoint *endpoint;
 	struct id_table by_id;
@@ -21,19 +21,29 @@ struct calls { /* of this server */
 	struct buf body;
 };
 
-struct call { /* a member of its caller; zeroed: not begun */
+/* A request to other servers that awaits replies.  It is embedded in the requester's own struct;
+ * zeroed, it is idle. */
+struct call {
 	struct jetstream *js;
 	uint64_t id;
 	void (*on_reply)(struct request *, void *arg);
 	void *arg;
-	struct js_stream *stream; /* set after call_begin: replies are requests of this stream, in its order */
+	/* Optional; set it after call_begin.  Replies are then handled in order with this stream's
+	 * other requests. */
+	struct js_stream *stream;
 };
 
-void calls_start(struct jetstream *); /* once the system account is known */
-void calls_free(struct jetstream *);  /* its endpoint is closed */
+/* Subscribes to the replies from other servers.  Call it once the system account is known. */
+void calls_start(struct jetstream *);
+/* Frees the table of requests to other servers.  Close the subscription for their replies first. */
+void calls_free(struct jetstream *);
 
-/* call_begin - replies to an earlier use of the struct are dropped from now on.
- * call_cancel - no further reply is taken.  Fine if it has not begun. */
+/*
+ * call_begin - prepares a request to other servers, whose replies go to `on_reply`.  Cancels any
+ * earlier request that used this struct.
+ *
+ * call_cancel - ignores all further replies.  Safe on a call that was never begun.
+ */
 void call_begin(struct call *, struct jetstream *, void (*on_reply)(struct request *, void *), void *arg);
 void call_cancel(struct call *);
 
@@ -43,26 +53,35 @@ call_is_open(const struct call *call)
 	return (call->id != 0);
 }
 
-/* call_send - a request, as often as needed; any number of replies may come.  call_part - of a reply. */
+/*
+ * call_send - sends a request to other servers.  It may be repeated, and any number of replies may
+ * come.
+ *
+ * call_part - for a reply, returns the number `part` with which its request was sent.
+ */
 void call_send(const struct call *, struct str subject, uint64_t part, struct str body);
 uint64_t call_part(const struct request *);
 
-/* call_send_through - the request passes the gate or, if that is NULL, leaves with the lane's commit. */
+/* call_send_through - like call_send, but the caller chooses the commit that the request waits for:
+ * that of the changes so far in the gate's Raft log or, if the gate is NULL, in the lane. */
 void call_send_through(const struct call *, struct gate *, struct lane *, struct str subject, uint64_t part, struct str body);
 
-/* call_publish - a message outside a call. */
+/* call_publish - publishes a message in the system account, without tracking replies. */
 void call_publish(struct jetstream *, struct str subject, struct str reply, struct str payload);
 
-/* call_listen - for the messages of other servers; the ops are a CALL_ENDPOINT. */
+/* call_listen - subscribes in the system account to messages from other servers.  `what` points to
+ * handlers initialised with CALL_ENDPOINT, and `with` is their argument. */
 #define CALL_ENDPOINT(function) { .kind = REQUEST_CLUSTER, .take = (function) }
 #define call_listen(js, list, what, with, ...) \
 	call_listen_as((struct endpoint_owner){ .account = (js)->system, .ops = (what), .arg = (with) }, list, __VA_ARGS__)
 void call_listen_as(struct endpoint_owner, struct endpoint **, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* call_inbox - the prefix and a random token. */
+/* call_inbox - writes a new reply subject to `out`, made of `prefix` and a random token, and
+ * returns it. */
 struct str call_inbox(const char *prefix, char out[CALL_INBOX_MAX]);
 
-/* A JSON object, which is valid until the next one begins. */
+/* Begin and end a JSON object for a message to another server.  The text is valid until the next
+ * call_body_begin(). */
 void call_body_begin(struct jetstream *, struct json_out *);
 struct str call_body_end(struct json_out *);
 

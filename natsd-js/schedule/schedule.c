@@ -135,9 +135,9 @@ arm(struct schedule *e)
 	    (at / GRID_NS + 1) * GRID_NS + (int64_t)(e->seq % GRID_NS));
 }
 
-/* Sets the schedule's timer, where e->at may have been computed while the wall clock was wrongly
- * ahead.  Message timestamps in the future are a sign of that; the timer then fires at once, so
- * that its callback can correct the time. */
+/* Sets the schedule's timer for its next firing, e->at.  If both that time and the stream's highest
+ * message timestamp are well in the future, e->at may stem from a wall clock that was wrongly
+ * ahead.  The timer then fires at once, so that its callback can correct e->at. */
 static void
 arm_unchecked(struct schedule *e)
 {
@@ -191,7 +191,8 @@ count_heap(struct js_stream *s, int64_t bytes)
 }
 
 /*
- * An account may use no more of the schedules' memory budget than remains free for other accounts.
+ * Whether there is memory for a schedule on this subject; replacing one is always allowed.  An
+ * account may use no more of the schedules' memory budget than remains free for other accounts.
  */
 bool
 schedule_has_room(const struct js_stream *s, struct str subject)

@@ -22,7 +22,8 @@ bool schedule_has_room(const struct js_stream *, struct str subject);
 enum api_error schedule_next(const struct js_headers *, int64_t previous, int64_t now, int64_t *next,
     bool *repeats);
 
-/* schedule_announced - the time in a Nats-Schedule-Next header.  -1: it has none; *at stays. */
+/* schedule_announced - parses the value of a Nats-Schedule-Next header into *at.  Returns 0, or -1
+ * with *at unchanged if the value is not a time. */
 int schedule_announced(struct str next, int64_t *at);
 
 /*

@@ -16,7 +16,9 @@
 
 static const struct field {
 	uint64_t least, most;
-	const char *names; /* three letters each, from `least` on */
+	/* The three-letter names of the values from `least` on, concatenated; empty: the field
+	 * takes only numbers. */
+	const char *names;
 } fields[CRON_FIELDS] = { { 0, 59, "" }, { 0, 59, "" }, { 0, 23, "" }, { 1, 31, "" },
 	{ 1, 12, "janfebmaraprmayjunjulaugsepoctnovdec" }, { 0, 6, "sunmontuewedthufrisat" } };
 
@@ -37,7 +39,8 @@ read_value(const struct field *f, struct str text, uint64_t *value)
 	return (num_parse_u64(text, f->least, f->most, value) == 0);
 }
 
-/* "*", "5", "5-10", each with an optional "/step".  0: it is none. */
+/* Parses one range of a cron field: "*", "5" or "5-10", each with an optional "/step".  Returns a
+ * bit for each selected value; 0: the range is invalid. */
 static uint64_t
 read_range(const struct field *f, struct str step_text)
 {
@@ -133,7 +136,8 @@ allows_date(const struct pattern *p, const struct tm *tm)
 	return (day || weekday);
 }
 
-/* Seconds that can be skipped from this local time; 0: it matches. */
+/* Returns 0 if local time `tm` matches the cron pattern; otherwise a number of seconds by which the
+ * search can advance without missing a match. */
 static int
 distance(const struct pattern *p, const struct tm *tm)
 {

@@ -15,11 +15,14 @@ enum cron_field { CRON_SECOND, CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRO
 
 struct pattern {
 	enum { PATTERN_AT, PATTERN_EVERY, PATTERN_CRON } kind;
-	int64_t ns;		     /* the time, or the interval */
-	uint64_t allowed[CRON_FIELDS]; /* one bit a value */
+	/* PATTERN_AT: the time of firing; PATTERN_EVERY: the interval. */
+	int64_t ns;
+	/* For each cron field, bit n is set if the value n matches; bit 63 marks "*" or "?". */
+	uint64_t allowed[CRON_FIELDS];
 };
 
-int pattern_parse(struct str, struct pattern *); /* 0; -1: it is none */
+/* Parses a schedule's pattern.  Returns 0, or -1 if it is invalid. */
+int pattern_parse(struct str, struct pattern *);
 
 /* pattern_next - the firing that follows the one at `previous`; those missed before `now` are
  * skipped.  Times are ns since the epoch.  0; -1: there is none within five years. */

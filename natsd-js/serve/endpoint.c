@@ -214,9 +214,10 @@ watch_report(struct jetstream *js, const struct frame_heard *f)
 }
 
 /*
- * Prepares to send all subscriptions (endpoints) and interest watches to a new front, which takes
- * several turns.  An endpoint opened meanwhile may send no SUB of its own, so it joins the tail of
- * its list, where this pass finds it.  A new watch is always sent at once, so it joins the head.
+ * Starts a pass, over several turns, that sends all subscriptions (endpoints) and interest watches
+ * to a new front.  An endpoint opened meanwhile may not be sent at once, so it is added at the tail
+ * of its list, where the pass will reach it.  A new watch is always sent at once, so it is added at
+ * the head, which the pass has left behind.
  */
 void
 endpoints_begin_announcing(struct jetstream *js)

@@ -46,18 +46,23 @@ struct endpoint {
 
 /*
  * endpoint_open - subscribes, and adds the endpoint to *list.  The front learns of it with the
- *	commit of the stream's lane, before any later reply.  A subject that the owner has on another
- *	list is taken over without a gap.
+ * commit of the stream's lane, before any later reply.  If the same owner already subscribes to the
+ * subject in another list, the new endpoint takes that subscription over, and closing the old list
+ * does not end it.
+ *
  * endpoints_close - unsubscribes the whole list.  Messages still on their way get a 503.
  */
 void endpoint_open(struct endpoint **list, const struct endpoint_owner *, struct str subject);
 void endpoints_close(struct endpoint **list);
 
 /*
- * endpoints_withdraw - unsubscribes, but still serves the messages that are on their way.  Returns
- *	the withdrawal's number; 0: nothing was withdrawn, as with the front of an earlier release.
+ * endpoints_withdraw - cancels these subscriptions at the front, but still serves messages that are
+ * already on their way.  Returns a number for withdrawal_is_pending, or 0 if nothing was cancelled,
+ * for example because the front is too old to support this.
+ *
  * withdrawal_is_pending - whether such messages may still arrive over a route.
- * endpoints_renew - undoes a withdrawal.
+ *
+ * endpoints_renew - subscribes again after endpoints_withdraw.
  */
 uint64_t endpoints_withdraw(const struct endpoint *list);
 bool withdrawal_is_pending(const struct jetstream *, uint64_t number);
@@ -68,25 +73,32 @@ void endpoints_renew(const struct endpoint *list);
  */
 struct watch {
 	void (*changed)(struct watch *, bool interest);
-	uint64_t id;	 /* 0: not begun */
+	/* Identifies the watch in frames to and from the front; 0: the watch is not active. */
+	uint64_t id;
 	uint64_t change; /* number of the front's newest report; 0: none yet */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
-	/* A watch with `matching` normally starts by assuming that there are subscribers, and calls
-	 * `changed` only when there are none.  With this flag the initial state is always
-	 * reported. */
+	/* Always report the initial state through `changed`.  Without this flag, a watch that
+	 * counts wildcard subscriptions too (`matching`) starts by assuming that there are
+	 * subscribers, and gets its first call only when there are none. */
 	bool doubts;
-	bool is_lost;		   /* the front could not be asked */
+	/* The front will send no report: the subject is invalid, or the request to watch it could
+	 * not be sent. */
+	bool is_lost;
 	struct str subject, queue; /* borrowed until watch_end */
 	LIST_ENTRY(watch) link;
 };
 
 /*
- * watch_begin - `changed` is called soon, and whenever interest appears or goes.  A watch with
- *	`matching` and without `doubts` assumes interest, so its first call is for the lack of it.
- * watch_end - harmless if the watch has not begun.
- * watch_awaits_report - whether the first report is still to come, for a watch without `matching`.
- *	Its arrival signals WAIT_PEER.
+ * watch_begin - starts to watch whether the subject has subscribers.  `changed` is called soon with
+ * the initial state, and then at each change.  But a watch that also counts wildcard matches
+ * (`matching`) assumes that there are subscribers, and is first called when there are none; set
+ * `doubts` to get its initial state anyway.
+ *
+ * watch_end - stops watching; harmless if the watch has not begun.
+ *
+ * watch_awaits_report - whether the front has yet to report the initial state, for a watch without
+ * `matching`.  The report wakes work that waits for WAIT_PEER.
  */
 void watch_begin(struct js_account *, struct watch *, struct str subject, struct str queue);
 void watch_end(struct jetstream *, struct watch *);
@@ -94,7 +106,9 @@ bool watch_awaits_report(const struct watch *);
 void watch_report(struct jetstream *, const struct frame_heard *);
 
 /*
- * endpoints_announce - sends all subscriptions and watches to a new front, one slice for each call.
+ * These send a new front all of natsd-js's subscriptions and watches (requests to report a
+ * subject's interest).  endpoints_begin_announcing starts from the first.  endpoints_announce sends
+ * as many as fit into the slice, and returns RESULT_AGAIN if more remain.
  */
 void endpoints_begin_announcing(struct jetstream *);
 enum result endpoints_announce(struct jetstream *);

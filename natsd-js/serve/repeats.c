@@ -37,7 +37,8 @@ struct repeats {
 	struct kept_list replies, awaited, served;
 };
 
-/* A struct kept, as it is saved to survive a restart; headers and payload follow. */
+/* The header with which a remembered reply (struct kept) is saved to survive a restart.  The
+ * reply's headers and payload follow it. */
 struct memo_head {
 	int64_t until;
 	uint64_t key, request;

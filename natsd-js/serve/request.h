@@ -1,11 +1,15 @@
 /*
- * request - every message that reaches JetStream: a publish, an API call, a pull, an acknowledgement.
+ * request - every message that reaches JetStream: a publish, an API call, a pull, an
+ * acknowledgement.
  *
- * A request runs in one lane (core/lane.h): its changes, its replies and the note that it is finished
- * are one commit.  When that commit has no room, or the stream is busy with a long task, the request
- * is parked behind the stream's earlier ones.  It stays in the inbox or in the hub's spill meanwhile,
- * and other streams go on.  A read that needs several slices waits in a second queue, so that it holds up
- * no other connection's publish, unless it has to see one state (stream/hold.h).
+ * A request runs in one lane (core/lane.h): its changes, its replies and the note that it is
+ * finished are one commit.  When that commit has no room, or the stream is busy with a long task,
+ * the request is *parked*: queued behind the stream's earlier ones, while other streams go on.  Its
+ * message stays in the inbox, or in the hub's overflow memory if the inbox fills up.
+ *
+ * A read that needs several slices waits in a separate queue, so that it does not delay other
+ * connections' publishes.  They do wait if the read needs the stream to stay unchanged until it
+ * ends (stream/hold.h).
  */
 #ifndef NATSD_JS_SERVE_REQUEST_H
 #define NATSD_JS_SERVE_REQUEST_H
@@ -16,9 +20,11 @@
 
 enum request_kind {	  /* flags, which may be combined */
 	REQUEST_READS = 1,	  /* changes nothing */
-	REQUEST_ACCOUNT = 2, /* shows all streams of the account */
+	REQUEST_ACCOUNT = 2, /* concerns all streams of the account, as STREAM.LIST does */
 	REQUEST_API = 4,	  /* while it waits, it counts against request_queue_limit */
-	REQUEST_INFO = 8,	  /* with REQUEST_API: counts against info_queue_limit instead */
+	/* With REQUEST_API: while the request waits, it counts against info_queue_limit instead of
+	 * request_queue_limit. */
+	REQUEST_INFO = 8,
 	REQUEST_INGEST = 16, /* a publish; while it waits, it counts against max_buffered_* */
 	/* Touches only its stream, so it may run on that stream's thread (dispatch/parallel.h). */
 	REQUEST_LOCAL = 32,
@@ -78,7 +84,8 @@ struct request {
 	struct js_account *account;
 	struct js_stream *stream; /* NULL: the request names no existing stream */
 	/*
-	 * NULL: the subscription is closed or, if `stream` is set, its consumer is not loaded yet.
+	 * The subscription on which the request arrived.  NULL if it is closed or, when the
+	 * request's stream was found, if it belongs to a consumer that is not loaded yet.
 	 */
 	const struct endpoint *endpoint;
 	unsigned kind;
@@ -97,7 +104,7 @@ struct request {
 	bool adopted;
 };
 
-struct request_queue { /* zeroed: empty */
+struct request_queue { /* A queue of waiting requests; a zeroed one is empty. */
 	STAILQ_HEAD(, parked) list;
 	TAILQ_ENTRY(request_queue) link;
 	uint64_t count, bytes;
@@ -125,7 +132,7 @@ struct lookup {
 	unsigned stage;
 	uint64_t seq, left, last;
 	int64_t sent, bytes;
-	uint64_t *seqs; /* on the heap; freed with the lookup */
+	uint64_t *seqs; /* the sequences that a multi_last get has found; freed with the lookup */
 	size_t count, at;
 	struct buf text, page, key;
 	struct json_out json; /* writes into `page` */
@@ -163,13 +170,17 @@ request_defer(struct request *rq, enum result r)
 }
 
 /*
- * For a handler that has changed nothing yet.  After false it must return, and is called again
- * later.
+ * Checks that a request handler makes before it changes anything.  After false it must return, and
+ * is called again later.
+ *
  * request_needs_room - whether the commit has room for `bytes`.
- * request_claims - whether the request may claim a stream name or subjects in that lane, which
- *	becomes the request's lane.
- * request_claims_space - the same for a new stream; it also waits while a full disk is being
- *	cleared.
+ *
+ * request_claims - moves a request that gives a stream a name or subjects to that lane, and checks
+ * that its commit has room.  For a memory stream, also checks that all creations, updates and
+ * deletions of the account's file streams are durable.
+ *
+ * request_claims_space - request_claims() for a new stream; also false while a full disk is about
+ * to regain space.
  */
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
@@ -177,16 +188,23 @@ bool request_claims_space(struct request *, struct lane *);
 
 /*
  * For a request handler that needs several slices, and keeps its state in rq->lookup.
- * request_yield - as request_defer, and later requests may overtake this one from then on.
- * request_yield_search - the same for a message get; its connection's later publishes wait for it.
+ *
+ * request_yield - returns true if the result is RESULT_AGAIN or a WAIT_* result.  The handler must
+ * then return and is called again; later requests may overtake this one from then on.
+ *
+ * request_yield_search - request_yield() for a message get, except that later publishes of the same
+ * connection wait for the get.
+ *
  * request_save_progress - records how much of the reply is sent, in a number of 56 bits.  After a
- *	crash the handler finds that number in rq->progress.
+ * crash the handler finds that number in rq->progress.
  */
 bool request_yield(struct request *, enum result);
 void request_yield_search(struct request *, enum result);
 void request_save_progress(struct request *, uint64_t progress);
 struct lookup *request_keep_lookup(struct request *); /* creates rq->lookup if there is none */
-void request_drop_filter(struct request *); /* frees the lookup's filter, before another search */
+/* request_drop_filter - frees the store search that the request keeps between slices, so that it
+ * can start another. */
+void request_drop_filter(struct request *);
 void request_drop_lookup(struct request *);
 
 struct str request_trimmed(struct str); /* a body without white space at its ends */

@@ -22,14 +22,15 @@ unlist(struct jetstream *js, struct request_queue *q)
 		js->resuming = NULL;
 }
 
-/* About what it takes in the hub's spill. */
+/* Estimates the memory that a waiting request takes once the hub has moved it out of its ring. */
 static uint64_t
 cost_of(const struct request *rq)
 {
 	return (request_size(rq) + SPILL_CHUNK_BYTES);
 }
 
-/* n: 1, or -1 modulo 2^64. */
+/* Adds the request to the totals of waiting requests (n is 1), or subtracts it (n is -1 modulo
+ * 2^64). */
 static void
 count(struct request_queue *q, const struct parked *p, uint64_t n)
 {
@@ -52,7 +53,9 @@ request_queue_push(struct request_queue *q, struct parked *p, bool first)
 	if (q->count == 0)
 		enlist(p->rq.js, q);
 	else if (!first)
-		request_drop_lookup(&p->rq); /* the store keeps each one up to date */
+		/* Free the search state of a request that waits behind others, since the store
+		 * would have to keep it up to date. */
+		request_drop_lookup(&p->rq);
 	count(q, p, 1);
 	q->taken -= first;
 	if (first)

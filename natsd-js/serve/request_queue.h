@@ -1,5 +1,6 @@
 /*
- * request_queue - parked requests in the order of their arrival, and what they count against.
+ * request_queue - queues of requests that cannot run yet ("parked"), in order of arrival, and the
+ * totals by which the limits on waiting requests are enforced.
  *
  * The queues that are not empty are in js->queues.  dispatch/parking.c fills and empties them.
  */
@@ -8,22 +9,34 @@
 
 #include "natsd-js/serve/account.h"
 
-struct parked { /* allocated, with the texts of the message behind it */
+/* A request that waits in a queue.  Its message's strings follow it in the same allocation. */
+struct parked {
 	STAILQ_ENTRY(parked) link;
-	struct js_account *account; /* against which it counts; may be NULL */
-	unsigned kind;		    /* as what */
-	struct request rq;	    /* its route is stale */
+	/* The account whose queue limits this waiting request counts against; may be NULL. */
+	struct js_account *account;
+	/* The enum request_kind flags under which this waiting request is counted. */
+	unsigned kind;
+	/* Its stream and endpoint may be gone, so call request_route() again before use. */
+	struct request rq;
 };
 
-/* request_queue_push - at the end or, with `first`, back to the front.  request_queue_pop - it is not empty. */
+/* request_queue_push - appends the request or, with `first`, puts it back at the head.
+ * request_queue_pop - removes and returns the first request; the queue must not be empty. */
 void request_queue_push(struct request_queue *, struct parked *, bool first);
 struct parked *request_queue_pop(struct request_queue *);
 
-/* requests_drop_lookups - before the store's stream goes or is cut.
- * requests_orphan - their stream goes: they move to its account's queues, and are routed anew. */
+/*
+ * requests_drop_lookups - frees the unfinished searches of queued requests.  Call it before the
+ * stored stream is deleted or truncated.
+ *
+ * requests_orphan - when a stream goes away, moves its queued requests to its account's queues,
+ * from where they are routed anew.
+ */
 void requests_drop_lookups(struct request_queues *);
 void requests_orphan(struct request_queues *, struct js_account *);
 
-void requests_free(struct jetstream *); /* after the streams; they stay with the hub */
+/* Frees the queued requests without finishing them, so the hub still holds them.  Call it after the
+ * streams are freed. */
+void requests_free(struct jetstream *);
 
 #endif

@@ -1,15 +1,16 @@
 /*
- * source - a stream copies from other streams: from one mirror origin, or from several sources.
+ * source - copies messages into a stream from other streams (origins), for its mirror or its
+ * sources.
  *
- * Each is a client of the public API, as in nats-server: it asks the origin for a push consumer and
- * subscribes to its deliver subject.  So the origin may be in another account or on another server,
- * wherever imports lead.  The position changes in one commit with the copy, and flow control is
- * answered after that commit.
+ * A mirror or source is a client of the public API, as in nats-server: it asks the origin for a
+ * push consumer and subscribes to its deliver subject.  So the origin may be in another account or
+ * on another server, wherever imports lead.  A copied message and the new position in the origin
+ * are committed together, and flow control is answered after that commit.
  *
  *	source.c	the sources of a stream, their stored state and their info
- *	source_setup.c	asks for the consumer, again and again
- *	source_copy.c	takes its messages and heartbeats
- *	source_diagnosis.c	why it copies nothing
+ *	source_setup.c	requests the consumer, with retries
+ *	source_copy.c	handles the consumer's messages and heartbeats
+ *	source_diagnosis.c	explains why a source copies nothing
  */
 #ifndef NATSD_JS_SOURCE_SOURCE_H
 #define NATSD_JS_SOURCE_SOURCE_H
@@ -22,9 +23,13 @@
 void sources_configure(struct js_stream *, const struct stream_config *);
 
 /*
- * In a cluster only the leader copies.
- * sources_follow_standby - restarts the sources after the stream has gained or lost the lead.
- * sources_see - a copied message with this Nats-Stream-Source header was committed.
+ * In a cluster, only a stream's leader copies messages from its sources.
+ *
+ * sources_follow_standby - restarts the sources after this server has gained or lost the stream's
+ * leadership.
+ *
+ * sources_see - advances a source's committed position, given the Nats-Stream-Source header of a
+ * copied message that was committed.
  */
 void sources_follow_standby(struct js_stream *);
 void sources_see(struct js_stream *, struct str header);
@@ -95,7 +100,9 @@ struct source {
 	bool filling;		   /* a mirror that has never caught up */
 
 	/* State of the current attempt to copy, on the stream's leader only. */
-	uint64_t seq;	/* like committed_seq, but including copies that Raft has yet to commit */
+	/* Origin sequence up to which messages are copied, including copies that Raft has yet to
+	 * commit. */
+	uint64_t seq;
 	bool recreated; /* the origin was deleted and created anew, so copy from its start */
 	uint64_t search_below, search_span;
 
@@ -123,17 +130,19 @@ struct source {
 
 	/* The remaining members serve source_diagnose. */
 	char *refusal;			    /* why refused_seq was refused; NULL: none was */
-	/* Wall times at which refused_seq was first refused, and at which `error` began. */
+	/* Wall times at which this stream first refused the origin's message refused_seq, and at
+	 * which the error now shown in stream info began. */
 	int64_t refused_wall, failing_wall;
 	uint64_t passed_seq; /* origin sequence that the consumer's last heartbeat reported */
 };
 
 #define SOURCE_TIMEOUT "timeout waiting for the origin"
 
-/* source_copied_seq - the origin sequence up to which messages are copied.  For a mirror it first sets
- * `seq` to the stream's last sequence. */
+/* source_copied_seq - the sequence in the origin stream up to which messages are copied
+ * (source.seq).  For a mirror, it first sets that to the mirror's own last sequence. */
 uint64_t source_copied_seq(struct source *);
-void source_changed(struct source *); /* has the source's state stored with the commit */
+/* source_changed - marks the source's state as changed, so that the next commit stores it. */
+void source_changed(struct source *);
 void source_set_lag(struct source *, uint64_t messages);
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);

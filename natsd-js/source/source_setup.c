@@ -12,17 +12,22 @@
 #include "natsd-js/stream/publish.h"
 
 #define REPLY_WAIT_NS (5 * NS_PER_S)
-#define SILENCE_NS (10 * NS_PER_S) /* at least, before the consumer counts as gone */
+/* Least time without a message or heartbeat after which a source takes its consumer on the origin
+ * stream to be gone. */
+#define SILENCE_NS (10 * NS_PER_S)
 #define SILENCE_DOUBLINGS 5u
-#define RETRY_NS (250 * NS_PER_MS) /* doubles with each failure ... */
-#define RETRY_DOUBLINGS 6u	   /* ... up to 16 s */
+/* Delay before a source asks its origin stream for a consumer again; it doubles with each
+ * failure. */
+#define RETRY_NS (250 * NS_PER_MS)
+#define RETRY_DOUBLINGS 6u	   /* most doublings of RETRY_NS, which gives 16 s */
 
-/* What the origin must understand.  Each refusal lowers it by one. */
+/* The JetStream API levels that a request for a consumer may require of the origin.  If the origin
+ * refuses one, the request is repeated with the next lower. */
 enum { LEVEL_PLAIN = 3, LEVEL_SOURCING = 4, LEVEL_IDENTITY = 5 };
 
 static void take_reply(struct request *, void *);
 
-/* A text in the arena. */
+/* Formats a string as printf does, and returns it in the arena. */
 static struct str __attribute__((format(printf, 2, 3)))
 format(struct arena *memory, const char *fmt, ...)
 {
@@ -38,7 +43,8 @@ format(struct arena *memory, const char *fmt, ...)
 	return (copy);
 }
 
-/* A configured prefix, terminated and without a dot at its end. */
+/* Returns a NUL-terminated copy of the subject prefix without a trailing dot, or `standard` if the
+ * prefix is empty. */
 static const char *
 prefix_or(struct arena *memory, struct str prefix, const char *standard)
 {
@@ -71,7 +77,9 @@ source_listen(struct source *src, struct str subject, const struct endpoint_ops 
 
 /* ---- the consumer that it asks for ---- */
 
-/* The same as nats-server's, since an interest origin keeps a durable consumer under it. */
+/* The name of the consumer that a source or mirror creates on its origin stream.  It must equal
+ * nats-server's choice, since an origin with interest retention keeps a durable consumer of that
+ * name. */
 static struct str
 consumer_name(const struct source *src, struct arena *memory)
 {
@@ -94,7 +102,8 @@ consumer_name(const struct source *src, struct arena *memory)
 	return (format(memory, "JS_%s_%s%s", src->mirror ? "MIRROR" : "SRC", hash, suffix));
 }
 
-/* Reads what set_start needs. */
+/* Loads the stream's data that set_start() uses, so that set_start() does not block on the disk.
+ * WAIT_READ: the data has not been read yet. */
 static enum result
 prefetch_start(const struct source *src)
 {
@@ -104,7 +113,9 @@ prefetch_start(const struct source *src)
 	return (store_tried(RESULT_OK));
 }
 
-/* A source that is new to a used stream begins at that stream's last message. */
+/* Sets where the source's consumer starts in the origin: after the last copied message, or else as
+ * configured.  A source added to a stream that has already had messages may instead start at the
+ * timestamp of that stream's last message. */
 static void
 set_start(const struct source *src, struct consumer_config *c)
 {
@@ -199,7 +210,8 @@ reply_subject(const struct source *src, struct str consumer, struct arena *memor
 	    STR_ARG(src->config->name), STR_ARG(consumer), token));
 }
 
-/* A consumer that the user has made is reset instead. */
+/* Asks the origin stream to create the consumer from which this mirror or source reads.  If the
+ * configuration names a consumer of the user's, asks to reset that one instead. */
 static void
 ask(struct source *src)
 {
@@ -270,7 +282,9 @@ setup_failed(struct source *src, const char *text)
 	back_off(src);
 }
 
-/* The origin's API is back, so a link has returned.  The consumer may have gone meanwhile. */
+/* Called when the JetStream API subject of an external origin stream gains or loses its
+ * subscribers.  If they are back, a broken link has reconnected.  The source then restarts, since
+ * its consumer on the origin may have been deleted meanwhile. */
 static void
 on_origin_api(struct watch *w, bool interest)
 {
@@ -296,7 +310,8 @@ watch_origin(struct source *src)
 	    api_subject(src, &src->memory, "CREATE", STR_NONE), STR_NONE);
 }
 
-/* On a slow link one message can take longer than that, so the next consumer gets twice the time. */
+/* Replaces the source's consumer, which has sent nothing for `silence` ns.  The next one gets twice
+ * the time, up to a limit, since on a slow link a single message can take that long. */
 static void
 give_up_on_silence(struct source *src, int64_t silence)
 {
@@ -320,7 +335,10 @@ source_on_timer(struct timer *t)
 	watch_origin(src);
 	switch (src->state) {
 	case SOURCE_SEARCHING:
-		STEPS_UNIT(result = source_search(src)); /* of one span */
+		/* Scan one range of this stream's messages for the last one copied from the source.
+		 * STEPS_UNIT lets the scan finish even if the slice runs out, since an interrupted
+		 * range has to be read again. */
+		STEPS_UNIT(result = source_search(src));
 		js_stream_resume(s, t, result);
 		break;
 	case SOURCE_WAITING:
@@ -345,7 +363,8 @@ source_on_timer(struct timer *t)
 
 /* ---- the reply ---- */
 
-struct reply { /* the members of its objects, side by side */
+/* The origin's reply with consumer info or an error, with the nested JSON objects flattened. */
+struct reply {
 	int64_t code, err_code, idle_heartbeat;
 	uint64_t consumer_seq, stream_seq, num_pending;
 	struct str description, name, deliver_subject, ack_policy;
@@ -400,7 +419,8 @@ refused(struct source *src, const struct reply *r)
 	}
 }
 
-/* The start of a new source is decided once: neither a restart nor a new leader asks for it again. */
+/* Records the origin's sequence at which a new source starts, so that a restart or a new leader
+ * does not choose another one. */
 static void
 keep_start(struct source *src, const struct reply *r)
 {

@@ -1,4 +1,6 @@
-/* Which store a nats-server was started on.  It takes no lock, and closes the files of idle streams. */
+/* Finds out from a running nats-server's command line and configuration which store it uses.  The
+ * store itself may not show that: nats-server takes no lock, and closes the files of idle
+ * streams. */
 #include "config.h"
 
 #include <sys/stat.h>
@@ -11,11 +13,12 @@
 
 struct search {
 	const struct import_process *process;
-	struct stat identity; /* of the source */
+	struct stat identity; /* identifies the directory that is to be imported */
 	bool found;
 };
 
-/* The path as that process resolves it. */
+/* Resolves `path` against the root or working directory of s->process.  Empty if the result is too
+ * long. */
 static const char *
 path_of_process(const struct search *s, struct str path, char out[PATH_MAX])
 {

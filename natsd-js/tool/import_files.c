@@ -1,6 +1,7 @@
 /*
- * Every file that nats-server 2.9 to 2.15 writes into its store.  A later release may keep state in a
- * new one, and an import that passed over it would be wrong without a sign.
+ * Checks that a store to be imported contains only files that nats-server 2.9 to 2.15 writes.  An
+ * unknown file is an error: a later release may keep state in it, which the import would silently
+ * lose.
  */
 #include "config.h"
 

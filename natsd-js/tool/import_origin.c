@@ -1,5 +1,6 @@
 /*
- * Compares an imported store with its source, for a service whose own user cannot read that source.
+ * Checks whether nats-server's store has changed since natsd imported it.  The natsd-store tool
+ * does this for installations in which natsd runs as a user who cannot read that store.
  */
 #include "config.h"
 
@@ -12,7 +13,9 @@
 #include "common/disk/store_home.h"
 #include "natsd-js/tool/import_store.h"
 
-/* The service's user may have written the path, so it is read with the rights of its owner. */
+/* If run as root, switches to the user and group that own `path`.  The path may come from a file
+ * that natsd's unprivileged user can write, so it should be read with no more than its owner's
+ * rights. */
 static int
 become_owner(const char *path, struct err *err)
 {

@@ -18,7 +18,8 @@
 #define FINISHED "natsd"
 #define WRITE_CACHE (32u << 20)
 
-/* Clients chose the names in the line, so control characters are replaced before it is printed. */
+/* Prints the line to stderr with control characters replaced, since it may contain names that
+ * clients chose. */
 static void
 print_line(char *line)
 {
@@ -252,7 +253,8 @@ check_unchanged(const char *source, const struct foreign_store *before, struct e
 	return (0);
 }
 
-/* If the source lies within the new store_dir, its path is recorded as relative, so that the volume
+/* Records in `origin` the path of the imported nats-server directory, `source`.  If that is the
+ * folder "jetstream" in the new store_dir, `into`, the path is made relative, so that the volume
  * can be mounted elsewhere. */
 static void
 name_source(struct foreign_origin *origin, const char *source, const char *into)

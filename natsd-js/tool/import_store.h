@@ -29,7 +29,8 @@ struct import_request {
 	bool replicated; /* on a cluster member, also import the streams that its peers have */
 };
 
-/* import_run - returns the exit status. */
+/* import_run - converts a nats-server's JetStream directory into a natsd store.  Returns the exit
+ * status. */
 int import_run(const struct import_request *);
 
 /* import_check_origin - fails if the nats-server directory has changed since it was imported.
@@ -61,7 +62,8 @@ void import_report(const struct import *, const char *fmt, ...)
 /* import_tell - prints a line to standard error, without a stream's name. */
 void import_tell(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
-/* import_leave_out - reports a part that is not imported, and marks the new store as lacking some. */
+/* import_leave_out - tells the user that `what` is not imported, and creates the file that marks
+ * the import as incomplete. */
 void import_leave_out(struct import *, const char *what);
 
 /* import_path - joins two paths.  One that is too long becomes empty, and so cannot be opened. */
@@ -75,7 +77,8 @@ int import_each(const char *folder, import_visit *, void *arg, struct err *);
 struct import_known { /* a name in a directory of nats-server */
 	const char *pattern;		   /* for fnmatch; NULL ends a table */
 	const struct import_known *inside; /* the names allowed in this folder; NULL: a file */
-	bool is_skipped;		   /* the import's check does not look inside */
+	/* This folder is not searched for unknown files before an import. */
+	bool is_skipped;
 };
 
 extern const struct import_known import_account_files[];

@@ -1,6 +1,7 @@
 /*
- * The directory of one nats-server stream: import_files.c lists its files.
- * One file is in memory at a time.
+ * Imports one stream, with its configuration, messages and consumers, from its nats-server
+ * directory into natsd's store.  One file is in memory at a time.  import_files.c lists the files
+ * that the directory may have.
  */
 #include "config.h"
 
@@ -332,8 +333,9 @@ visit_consumer(void *arg, const char *folder, const char *name, struct err *err)
 	return (0);
 }
 
-/* For a stream that other servers will supply: reports a durable consumer with one replica as left
- * out, since they do not have its state. */
+/* Called for each consumer of a replicated stream that is not imported because it will be fetched
+ * from other servers.  Reports a durable consumer with one replica as left out, since no other
+ * server has its state. */
 static int
 visit_replicated_consumer(void *arg, const char *folder, const char *name, struct err *err)
 {

@@ -1,6 +1,7 @@
 /*
- * Whether a nats-server still runs on the source, by its command; OpenBSD does not know the paths of open files.
- * A server that this misses is caught later, when the source has changed.
+ * Checks whether a nats-server still uses the directory to be imported.  This goes by command
+ * lines, since OpenBSD does not know the paths of open files.  A server that is missed here is
+ * noticed later, when the directory is found to have changed.
  */
 #include "config.h"
 
@@ -13,7 +14,9 @@
 
 #define COMMAND_MAX 16384u
 
-/* Only root and its own user learn the directory of a process; absolute paths need none. */
+/* Whether the process's flags or configuration name the JetStream directory `source`.  Only root
+ * and the process's own user can read its working directory; for other callers, only absolute paths
+ * can match. */
 static bool
 uses(pid_t pid, const char *source)
 {
@@ -25,13 +28,17 @@ uses(pid_t pid, const char *source)
 		process.cwd = "/nonexistent";
 	if (sysctl((int[]){ CTL_KERN, KERN_PROC_ARGS, pid, KERN_PROC_ARGV }, 4, argv, &argv_bytes, NULL, 0) != 0 || argv[0] == NULL)
 		return (false);
-	while (end[1] != NULL) /* the texts follow each other behind these pointers */
+	/* Find the last argument.  The strings are contiguous, so one range then covers them
+	 * all. */
+	while (end[1] != NULL)
 		end++;
 	process.words = (struct str){ argv[0], (size_t)(*end - argv[0]) + strlen(*end) + 1 };
 	return (import_command_uses(&process, source));
 }
 
-/* natsd also answers to the name nats-server, but through a link, and a process has the name of its file. */
+/* Fails if a process named nats-server uses the directory `source`.  A natsd that was started
+ * through a symbolic link of that name does not match, since OpenBSD names a process after the
+ * link's target. */
 int
 import_check_unused(const char *source, struct err *err)
 {

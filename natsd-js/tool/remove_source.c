@@ -28,7 +28,9 @@ struct cleanup {
 	/* Paths of the file that records the import's source: before removal begins, and after. */
 	char origin[PATH_MAX], begun[PATH_MAX];
 	bool removes;				/* false: a dry run that only checks the files */
-	bool continues; /* this run resumes an interrupted one; natsd took over at switched_at */
+	/* This run resumes an interrupted removal.  It refuses any file that was modified after
+	 * switched_at, when natsd replaced nats-server. */
+	bool continues;
 	struct timespec switched_at;
 	unsigned long files;
 };
@@ -80,7 +82,8 @@ visit_folder(struct cleanup *c, int parent, const char *name, struct folder f, s
 		result = walk(c, &f, err);
 	if (f.fd != -1)
 		close(f.fd);
-	/* A mount point stays, and so do the folders above it. */
+	/* EBUSY and ENOTEMPTY are no errors: a mount point cannot be removed, and so neither can
+	 * the folders that contain it. */
 	if (result == 0 && c->removes && unlinkat(parent, name, AT_REMOVEDIR) != 0 &&
 	    errno != EBUSY && errno != ENOTEMPTY)
 		return (err_sys(err, "remove %s", f.path));
@@ -189,7 +192,8 @@ check_complete(const struct cleanup *c, const struct foreign_origin *origin, str
 	return (0);
 }
 
-/* Whether an earlier run passed the checks for this source, and was then interrupted. */
+/* Whether an earlier, interrupted run had already passed the safety checks and begun to remove the
+ * nats-server directory c->source. */
 static bool
 find_begun(struct cleanup *c, const char *into)
 {
