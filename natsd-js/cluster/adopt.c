@@ -1,6 +1,7 @@
 /*
- * Streams that the meta log did not create here: restored from a backup, left from a time without a
- * cluster, or without an assignment.  A missing assignment is never a reason to delete one.
+ * Brings into the cluster the local streams and consumers that the meta log did not create: those
+ * restored from a backup, left from running standalone, or without an assignment.  A missing
+ * assignment is never a reason to delete a stream.  This file also deletes unused Raft logs.
  */
 #include "config.h"
 

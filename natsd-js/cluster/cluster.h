@@ -37,7 +37,8 @@ struct pass_ops {
 	void (*asset)(struct asset *);
 	void (*replica)(struct replica *);
 	void (*consumer)(struct js_consumer *);
-	void (*end)(struct cluster *); /* after the last visit; may be NULL, and may begin a pass */
+	/* Called after the last object has been visited; may be NULL.  It may call pass_begin. */
+	void (*end)(struct cluster *);
 };
 
 struct pass {
@@ -79,8 +80,8 @@ struct control {
 	struct log_position unanswered_from;
 	uint64_t logged_leader;
 	char *meta_failure;
-	/* The meta log was lost while this process ran, so the catalogue may have assets that the
-	 * present log never had. */
+	/* This server's meta log was lost while this process ran, so it may still have streams and
+	 * consumers in memory that the present log never assigned. */
 	bool has_lost_log;
 	bool has_retries; /* some asset could not be hosted, and has `retry_at` set */
 	struct tombstones tombstones;
@@ -104,21 +105,25 @@ struct control {
 	struct timer tick;
 	uint64_t ticks;
 	uint64_t store_faults; /* the number of faults of the file stores at the last tick */
-	/* Whether account usage is published to the other servers even if unchanged: in the running
-	 * pass over the accounts, and in the next one. */
+	/* A pass over the accounts normally sends other servers only the usage figures that have
+	 * changed.  repeats_usage makes the running pass send them all; usage_is_due requests that
+	 * for the next pass. */
 	bool repeats_usage, usage_is_due;
 	struct buf kept_logs; /* names of the Raft logs that host_prune_groups must not delete */
 	struct pass passes[PASS_KINDS];
 	LIST_HEAD(, awaited) awaited;
-	/* Rate limit, in bytes per second, on the info requests with a diagnosis that this server
-	 * keeps as a non-leader.  It keeps them to reply if there turns out to be no leader. */
+	/* An info request may ask for a diagnosis of why a consumer, mirror or source is stuck.  A
+	 * non-leader keeps such requests, to reply if there turns out to be no leader.  To limit
+	 * their rate, this counts the bytes kept in the second that ends at `until`. */
 	struct {
 		int64_t until;
 		size_t bytes;
 	} kept_diagnoses;
 	/* A delivery that permissions denied, about to be reported to the consumer's leader. */
 	struct {
-		struct js_account *account; /* NULL: no denial is pending */
+		/* The account of a delivery that permissions denied; NULL: there is none to
+		 * report. */
+		struct js_account *account;
 		struct buf reply;
 		struct timer timer;
 	} denial;
@@ -141,7 +146,9 @@ struct control {
 		uint64_t index; /* the snapshot's log index; 0: none is being applied */
 		struct meta_listing listing;
 		struct asset *stream; /* the stream whose consumers are read next */
-		struct asset *ending; /* an asset that is being removed before reading goes on */
+		/* A stream or consumer that the snapshot lacks or replaces.  It must be removed
+		 * before the rest of the snapshot is applied. */
+		struct asset *ending;
 		/* The snapshot's assignment for a new stream or consumer with the name of the one
 		 * being removed (`ending`); NULL if there is none. */
 		struct assignment *successor;
@@ -154,9 +161,15 @@ struct control {
 
 /* ---- cluster.c ---- */
 
-void cluster_new(struct jetstream *); /* call before the streams are loaded */
-void cluster_start(struct cluster *); /* call after the streams are loaded */
-void cluster_stop(struct cluster *);  /* call before the streams are unloaded */
+/* cluster_new - allocates the cluster state, js->cluster.  Call it before the streams are
+ * loaded. */
+void cluster_new(struct jetstream *);
+/* cluster_start - opens the meta group, and subscribes to the other servers' messages.  Call it
+ * after the streams are loaded. */
+void cluster_start(struct cluster *);
+/* cluster_stop - ends the cluster's subscriptions, timers and background passes, and closes the
+ * meta group.  Call it before the streams are unloaded. */
+void cluster_stop(struct cluster *);
 void cluster_free(struct cluster *);
 
 /* cluster_owes_output - whether replies, deliveries or new Raft groups are pending that would be
@@ -229,7 +242,9 @@ unsigned report_missing_replicas(const struct js_stream *);
 /* report_copy - writes the JSON members that say whether the stream is an orphan or has too few
  * replicas. */
 void report_copy(struct json_out *, const struct js_stream *);
-const char *report_meta_fault(const struct cluster *); /* NULL: healthy */
+/* report_meta_fault - why this server's member of the meta group is unhealthy, as text; NULL if it
+ * is healthy. */
+const char *report_meta_fault(const struct cluster *);
 const char *report_asset_fault(const struct asset *);
 /* report_is_joining - whether the asset is unhealthy only because the local copy of its stream is
  * still being filled by a scale-up or move. */
@@ -260,8 +275,9 @@ struct str foreign_leader(const struct cluster *);
 
 void leaf_link_changed(struct jetstream *, const struct frame_account *);
 
-/* leaf_link_is_immovable - whether no other server could take over the stream, because it has one
- * replica.  With a consumer: whether that is an unreplicated consumer of a replicated stream. */
+/* leaf_link_is_immovable - whether leadership cannot move to another server.  With a NULL consumer:
+ * true if the stream has one replica.  Otherwise: true if the stream is replicated but the consumer
+ * is not. */
 bool leaf_link_is_immovable(const struct js_stream *, const struct js_consumer *);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * The meta leader's half of scaling and moving: it records the target, takes the reports of the
- * asset's leader, and sends a stream's consumers after it.
+ * The meta leader's part in scaling or moving a stream or consumer.  It records the desired servers
+ * in the assignment, handles the progress reports of the asset's leader, and reassigns a stream's
+ * consumers to the stream's new servers.
  */
 #include "config.h"
 
@@ -108,7 +109,9 @@ remap(struct cluster *cl, const struct assignment *stream, struct assignment as,
 	meta_propose(cl, OP_ASSIGN_CONSUMER, &as);
 }
 
-/* Consumers move only when a majority of the new servers has the messages. */
+/* On the meta leader: reassigns a consumer to match its stream's servers.  While the stream moves,
+ * this waits until a majority of the new servers has the messages, unless the stream has already
+ * left one of the consumer's servers. */
 static void
 follow_stream(struct asset *c)
 {
@@ -140,7 +143,10 @@ consumers_follow_stream(struct asset *a)
 
 /* ---- reports: these return true if they have changed the assignment ---- */
 
-/* The members differ from the assignment, or an older meta leader began a move. */
+/* Starts a migration that the asset's leader has asked for, because its group's members differ from
+ * the assignment, or because a meta leader of an older version began a move by assigning extra
+ * servers.  The target is the assigned servers, less the first ones if they exceed the replica
+ * count. */
 static bool
 begin(const struct asset *a, struct assignment *as, uint64_t term)
 {
@@ -174,7 +180,8 @@ finish(const struct asset *a, struct assignment *as)
 	return (true);
 }
 
-/* A stream stays where its consumers are, and they go only where it is. */
+/* Adjusts the servers wanted for an asset that is moving.  A consumer is restricted to the servers
+ * of its stream; a stream also keeps those of its servers that still host its consumers. */
 static struct peers
 allowed_peers(const struct asset *a, const struct membership *m, struct peers peers)
 {
@@ -210,7 +217,9 @@ take_peers(const struct asset *a, struct assignment *as, struct json_value body)
 	m->scale_up |= !peers_within(&peers, &m->peers);
 	m->peers = peers;
 	m->desired.members = members;
-	m->desired.removed = peers_without(&m->desired.removed, &peers); /* until now, an election had to do without them */
+	/* A server that an operator had removed stops counting as removed only now that it is a
+	 * peer again.  Until then, the group had to be able to elect a leader without it. */
+	m->desired.removed = peers_without(&m->desired.removed, &peers);
 	return (true);
 }
 

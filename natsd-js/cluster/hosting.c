@@ -18,8 +18,8 @@
 
 #define ASSET_STEPS 16u
 #define UNSETTLE_STEPS 2u
-/* Delay before streams and consumers that could not be matched to their assignments are tried
- * again; it is multiplied by their number. */
+/* Each stream or consumer whose assignment cannot be carried out yet adds this much to the delay
+ * before all of them are tried again. */
 #define ASSET_PAUSE_NS INT64_C(8000)
 /* Delay before this server tries again to host an asset after a failure.  Reporting the failure can
  * make the meta leader delete a stream younger than NEW_ASSET_NS, so the delay is longer than
@@ -131,8 +131,9 @@ may_change(struct js_stream *s, const struct assignment *as)
 static bool
 is_ahead(const struct replica *r, const struct asset *a)
 {
-	/* An offline copy may have lost the stored index of its assignment, so assume that it is
-	 * ahead until the meta log has caught up. */
+	/* A copy that is out of service may have lost its record of the meta log index that
+	 * assigned it.  Until this server has caught up with the meta log, assume that the index is
+	 * one not applied yet. */
 	if (r != NULL && r->assigned == 0 && r->stream->offline != NULL)
 		return (!a->cluster->was_current);
 	return (r != NULL && r->assigned > a->cluster->meta_index &&
@@ -207,7 +208,10 @@ delete_copy(struct js_stream *s, const char *reason, struct api_failure *why)
 
 	log_info("JetStream deletes its copy of stream " STREAM_FMT " with %" PRIu64 " message(s): %s", STREAM_ARG(s),
 	    stream_messages(s->stored), reason);
-	/* Just after restart-js the front may still be subscribed to this copy's direct gets, which nobody would answer. */
+	/* After a restart of natsd-js, loaded_direct_follower makes the front keep the old
+	 * process's subscriptions for a while, so that direct gets still reach followers that have
+	 * not subscribed again.  Clear it, or direct gets would be routed to the deleted copy and
+	 * get no answer. */
 	if (s->offline == NULL && (s->config->allow_direct || s->config->mirror_direct))
 		s->js->cluster->loaded_direct_follower = false;
 	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
@@ -277,18 +281,18 @@ configure_stream(struct js_stream **s, struct js_account *account, const struct 
 	return (0);
 }
 
-/* Whether this server was chosen to receive the stream's backup.  This stays true long after the
- * restore has ended. */
+/* Whether the stream's assignment stems from a restore, and names this server as the one to which
+ * the client uploads the backup.  True does not mean that the restore is still running. */
 static bool
 is_receiver(const struct asset *a)
 {
 	return (a->applied->state.n > 0 && membership_preferred(&a->applied->group) == a->cluster->self);
 }
 
-/* Whether a stream that was to be restored here, and is missing, may never have been restored
- * completely.  The other explanation is lost storage.  That is ruled out if the stream was assigned
- * after the server started, or is a file stream whose assignment has survived in the meta log on
- * disk. */
+/* For a stream that was to be restored here from a backup, but is missing: whether an unfinished
+ * restore is the likely cause, rather than lost storage.  Storage cannot have been lost if the
+ * stream was assigned after this server started, or if it is a file stream and its assignment has
+ * survived on this server's disk. */
 static bool
 may_be_unrestored(const struct asset *a)
 {
@@ -377,9 +381,9 @@ await_account(struct asset *a)
 	return (fail(a, &why));
 }
 
-/* Whether the local copy has lost its assignment while its truncation for a repair keeps failing.
- * Such a copy counts as busy until its files can be read again, which may be never, so it is
- * removed without waiting. */
+/* Whether the local copy of a stream may be removed although it is busy: it is no longer assigned
+ * here, and is stuck in a repair because truncating it keeps failing.  It would stay busy until its
+ * files can be read again, which may be never. */
 static bool
 ends_failed_repair(struct js_stream *s, const struct asset *a)
 {
@@ -547,8 +551,9 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 }
 
 /* Whether the local consumer is to be deleted because its assignment is gone or no longer refers to
- * it.  Unlike for a stream, no record of the deletion is needed: the consumer's stream matches its
- * assignment, so the present meta log also created the consumer. */
+ * it.  A stream is deleted only with further proof, since a lost meta log also leaves it without an
+ * assignment.  A consumer needs none: its stream is still assigned, so the meta log was not
+ * lost. */
 static bool
 is_obsolete(const struct js_consumer *c, const struct asset *a)
 {
@@ -692,7 +697,8 @@ host_settle(struct timer *t)
 		js_resume(cl->js, t, WAIT_PEER);
 	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
-	/* meta.c also calls this function directly, so the timer may still wait for an event. */
+	/* Stop this function's own timer, which may still be pending when meta.c calls the function
+	 * directly. */
 	timer_stop(&js_memory_lane(cl->js)->timers, t);
 	result = unsettle_changed_catalogs(cl);
 	while (result == RESULT_OK && (a = TAILQ_FIRST(&cl->unsettled)) != cl->first_waiting &&

@@ -1,10 +1,10 @@
 /*
  * hosting - makes this server's streams and consumers match their assignments.
  *
- *	hosting.c		creates, updates and deletes them
- *	adopt.c		those that the meta log did not create here
- *	orphans.c	copies that follow no assignment
- *	tombstones.h	the evidence on which such a copy is deleted
+ *	hosting.c	creates, updates and deletes them
+ *	adopt.c		handles streams that the meta log did not create, such as restored ones
+ *	orphans.c	takes a local stream out of service if it has no assignment
+ *	tombstones.h	records that a stream was deleted or moved, so its copy may be deleted
  */
 #ifndef NATSD_JS_CLUSTER_HOSTING_H
 #define NATSD_JS_CLUSTER_HOSTING_H
@@ -58,8 +58,9 @@ bool host_may_adopt(const struct asset *, const struct js_stream *);
 /* orphans_mark_unloaded - records the loss of the meta log in the streams that are not loaded.  To
  * be repeated while control->has_unmarked_streams is set. */
 void orphans_mark_unloaded(struct cluster *);
-/* orphans_mark_meta_loss - records in every stream that the meta log was empty at the start; see
- * replica_lost_meta_log. */
+/* orphans_mark_meta_loss - when the meta log is empty at startup, records in every local stream
+ * that the log which assigned it is lost.  That protects the stream from deletion
+ * (replica_lost_meta_log). */
 void orphans_mark_meta_loss(struct cluster *);
 
 /* orphans_review - checks all local replicas against the assignments: those with one may serve, and

@@ -108,8 +108,8 @@ take_failure(struct request *rq, void *cluster)
 		response = pick_object(body, keys[i]);
 	if (as == NULL || response.n == 0 || (is_named && pick_time(refuser, "created") != as->created))
 		return;
-	/* The sender has hosted the stream before, so its creation may have been confirmed to the
-	 * client. */
+	/* The reporting server has hosted the stream before, so a client may have been told that it
+	 * exists.  Note that, so that the stream is not removed as a failed creation. */
 	if (!is_new)
 		a->hosted_creation = as->created;
 	has_failed = count_refusal(a, refuser);

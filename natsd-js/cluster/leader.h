@@ -34,7 +34,8 @@ struct placing {
 	struct peers avoided;
 	struct json_strs more_tags; /* placement tags in addition to the configured ones */
 	bool repair;		    /* replacing a server: the limit max_ha_assets is ignored */
-	unsigned reasons;	    /* why servers were passed over, in all attempts */
+	/* A bit for each enum reason for which a server was rejected as a host. */
+	unsigned reasons;
 	uint64_t failed_tags;
 };
 

@@ -1,4 +1,7 @@
-/* What the state of this server's leaf connections means for the groups that it may lead. */
+/* Handles the front's reports on leaf connections.  While a remote with jetstream_cluster_migrate
+ * is down, this server gives up leading that account's streams and consumers.  If the system
+ * account's upstream server is in another JetStream domain, this server may lead its own meta
+ * group. */
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
@@ -14,7 +17,8 @@ leaf_link_is_immovable(const struct js_stream *s, const struct js_consumer *c)
 	return (s->config->num_replicas > 1 && (c->replica == NULL || c->replica->group.id == 0));
 }
 
-/* As many as a line of the log can hold. */
+/* Appends, for a log line, the names of the account's streams and consumers that have no other
+ * replica to take over, as many as fit. */
 static void
 list_immovable(const struct js_account *a, struct buf *names)
 {

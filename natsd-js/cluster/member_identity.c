@@ -14,7 +14,9 @@ this_server(const struct options *o)
 	return ((struct store_user){ str_of(o->server_name), o->js_cluster_size > 0 });
 }
 
-/* A member's store stays that member's while a single server uses it, for instance for a rescue. */
+/* Compares this server's name with the one recorded in the store, and fails if a cluster member
+ * opens another member's store.  A standalone server may use a member's store, for instance to
+ * rescue data; the recorded name then stays. */
 int
 identity_check(struct disk *disk, const struct options *o, enum identity *identity, struct err *err)
 {
@@ -47,7 +49,8 @@ identity_record(struct disk *disk, const struct options *o)
 		log_warn("JetStream cannot record the server's name in its store: %s", err.text);
 }
 
-/* The store's age is recorded first, since the absence of a name is its only other sign. */
+/* Records the server's name in a store from before 1.0.0.  Only the missing name shows that the
+ * store is so old, so a marker file that says so is written first. */
 void
 identity_confirm(struct disk *disk, const struct options *o)
 {

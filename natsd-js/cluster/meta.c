@@ -95,9 +95,10 @@ drop_unused_log(const struct asset *a, const struct assignment *next)
 		group_delete(a->cluster->js, str_of(a->applied->group.name));
 }
 
-/* Notes whether the assignment `next` bars this server because an operator moved the stream off it
- * before the server restarted.  The meta leader is then asked to lift the bar.  Entries applied
- * before the meta log first catches up count as older than the restart. */
+/* Evacuating a server puts it on the `excluded` list of its streams' assignments.  Notes whether
+ * the assignment `next` has excluded this server since before the server started; the meta leader
+ * is then asked to take it off the list.  An assignment counts as that old if it is applied before
+ * the server first catches up with the meta log. */
 static void
 track_evacuation(struct asset *a, const struct assignment *next)
 {

@@ -1,5 +1,6 @@
 /*
- * The meta group on monitoring pages, and the health of what is assigned to this server.
+ * Writes the meta group's state for the monitoring pages, and checks the health of the streams and
+ * consumers that are assigned to this server.
  */
 #include "config.h"
 

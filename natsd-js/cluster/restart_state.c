@@ -102,7 +102,8 @@ restart_state_save(struct cluster *cl, bool stops)
 
 /* ---- reading ---- */
 
-/* The asset stays unsettled until the meta log is replayed. */
+/* Restores an API request that the previous natsd-js had yet to answer.  Its asset is queued to be
+ * compared with its assignment, which happens only after the meta log is replayed. */
 static void
 read_answer(struct cluster *cl, struct json_value v, struct arena *memory)
 {

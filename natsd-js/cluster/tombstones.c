@@ -161,9 +161,10 @@ tombstones_record_arrivals(const struct asset *stream, const struct assignment *
 
 /* ---- deciding whether a local copy may be deleted ---- */
 
-/* Whether a record that this server has left the stream may apply to this copy.  The stream's
- * present assignment must be known, since a server may have left and rejoined.  The copy must also
- * have been stored under this server's name, which a store from before 1.0.0 does not prove. */
+/* Whether a tombstone that says "this server was removed from the stream's group" may refer to the
+ * local copy `r`.  That requires knowing the stream's current assignment, since the server may have
+ * rejoined.  The copy must also have been stored under this server's name, which a store from
+ * before 1.0.0 does not prove. */
 static bool
 may_have_departed(const struct replica *r)
 {

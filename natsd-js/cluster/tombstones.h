@@ -1,15 +1,17 @@
 /*
  * tombstones - the only evidence on which a server deletes its copy of a stream.
  *
- * A snapshot of the meta log by itself cannot tell a deleted stream from one that its history never had: the
- * Raft state may have been removed, restored from an older disk, or be another cluster's.  So only
- * a committed entry leaves a tombstone, or a snapshot that is proven to continue this server's log.
- * A tombstone is a number that stands for one of two facts about one stream:
+ * A stream's absence from a snapshot of the meta log does not prove that it was deleted.  That log
+ * may never have had the stream: the Raft state may have been removed, restored from an older disk,
+ * or be another cluster's.  So a tombstone is made only for a committed entry, or for a snapshot
+ * that is proven to continue this server's log.  It is a hash that records one of two facts:
  *
  *	deletion	the stream was deleted
- *	departure	its group has dropped one server.  That copy goes once the leader shows that it has all
+ *	departure	a server was dropped from the stream's group; it deletes its copy once
+ *			the stream's leader shows that it has all the messages
  *
- * Every server keeps those of all streams, and confirms them to a server that has missed the entry.
+ * Every server keeps the tombstones of all streams, and confirms them to a server that has missed
+ * the log entry.
  */
 #ifndef NATSD_JS_CLUSTER_TOMBSTONES_H
 #define NATSD_JS_CLUSTER_TOMBSTONES_H
@@ -19,8 +21,9 @@
 struct replica;
 
 struct tombstones {
-	/* The set of tombstones, hashes that record a stream's deletion or its move off a server.
-	 * It holds more than the store does, but is lost when this process ends. */
+	/* The newest tombstones: hashes that each record a stream's deletion or its move off a
+	 * server.  The store keeps only the last STORE_TOMBSTONES on disk; this set has room for
+	 * more, but is only in memory. */
 	struct id_table recent;
 	struct fifo order; /* the tombstones of `recent` as u64, oldest first */
 	/* Number of the store checkpoint after which all records of deleted and moved streams are
@@ -37,9 +40,10 @@ void tombstones_free(struct cluster *);
 void tombstones_record_deletion(const struct asset *stream);
 void tombstones_record_change(const struct asset *stream, const struct assignment *next);
 
-/* tombstones_record_arrivals - erases any record that the servers which `next` adds have left the
- * stream earlier, since it could get their new copies deleted.  Called for entries and for
- * snapshots. */
+/* tombstones_record_arrivals - for each server that the assignment `next` adds to the stream,
+ * erases any record (tombstone) that the server has left the stream earlier.  That record could get
+ * the server's new copy deleted.  Called for assignments from both entries and snapshots of the
+ * meta log. */
 void tombstones_record_arrivals(const struct asset *stream, const struct assignment *next);
 
 /* tombstones_deletion_reason - why a stream's copy without an assignment may be deleted, as text for the
