@@ -152,8 +152,9 @@ awaits_dead_letters(const struct js_consumer *c, struct diagnosis *d)
 }
 
 /*
- * Finds the last message that has used up max_deliver.  Returns true if a newer message was
- * delivered after that one's ack_wait ran out, or if none is found.
+ * Whether the consumer has delivered a newer message since it last gave up on one, that is, since
+ * ack_wait ran out for the last message that used up max_deliver.  Also true if no message that it
+ * gave up on is found.
  */
 static bool
 has_moved_on(const struct js_consumer *c)

@@ -13,8 +13,9 @@
 
 #define CURSOR_STEPS 32u /* work steps charged for storing a consumer's position */
 #define LOSS_STEPS 4u
-/* One stored message may update only a limited number of consumers immediately.  All messages of an
- * atomic batch together may update this many times that number. */
+/* When a message is stored, up to consumers_at_once() consumers are updated immediately; with more,
+ * the update is queued.  In an atomic batch of more than this many messages, that limit shrinks in
+ * proportion, to bound the batch's total work. */
 #define BATCH_SHARES 32u
 
 /*

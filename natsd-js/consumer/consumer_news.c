@@ -19,7 +19,9 @@
 
 struct news {
 	struct js_stream *stream;
-	struct buf list; /* struct stream_change *; the newest has the number stream->news_end - 1 */
+	/* Array of struct stream_change *: the changes that consumers have yet to process, oldest
+	 * first.  They are numbered consecutively, ending at stream->news_end - 1. */
+	struct buf list;
 	struct name_walk walk;
 	/* A round applies the queued changes to every consumer.  This many were queued when the
 	 * current round began, and are dropped when it ends. */

@@ -27,9 +27,12 @@ struct consumer_event {
 		EVENT_LETTER,
 		EVENT_PULL_BEGINS,
 		EVENT_PULL_ENDS,
-		EVENT_EXPIRED, /* the consumer is inactive; the log deletes it now or soon */
+		/* The consumer has exceeded its inactive_threshold.  The handler of this event has
+		 * it deleted, now or soon. */
+		EVENT_EXPIRED,
 		EVENT_DELETED, /* the consumer is about to be deleted, so its log goes */
-		/* Like EVENT_DELETED, without an advisory: it moves to other servers. */
+		/* The consumer moves to other servers, so its local copy and log are about to be
+		 * deleted, without an advisory. */
 		EVENT_MOVED,
 	} kind;
 	struct position at;
@@ -46,14 +49,16 @@ struct consumer_log_status {
 	 * filters, for example because it had other filters then.  Those were never
 	 * acknowledged. */
 	uint64_t settled_from;
-	bool replaying;	       /* the log is being replayed, so `progress` is not current yet */
+	/* The log is being replayed, so the consumer's committed progress is not current yet. */
+	bool replaying;
 	/* `progress` is not reliable yet: the log has still to record where the consumer starts, or
 	 * a change of its filters. */
 	bool provisional;
 	bool followed;	       /* the consumer is a follower, whose own progress is outdated */
 	bool pauses;	       /* a change of leader is under way, so the consumer must wait */
 	/* How many changes the consumer has proposed to its Raft log, and how many of them are
-	 * committed.  Both are 0 if this server also leads the stream. */
+	 * committed.  They serve to delay the end of a no_wait pull while the local copy of the
+	 * stream may lag, so both are 0 on the stream's leader. */
 	uint64_t proposed, confirmed;
 };
 
@@ -70,10 +75,14 @@ struct consumer_log_ops {
 extern const struct consumer_log_ops journal_consumer_log;
 
 /*
- * consumer_shown_deliveries - the unacknowledged deliveries for consumer info; on a follower, those
- *	that the log has committed.
- * consumer_follow_log - a follower takes the committed positions, and drops its own deliveries.
- * consumer_take_positions - copies the positions of `from` to the consumer.
+ * consumer_shown_deliveries - the unacknowledged deliveries to report in consumer info; on a
+ * follower, those that the Raft log has committed.
+ *
+ * consumer_follow_log - on a follower: sets the consumer's delivered sequence and ack floor to
+ * those committed in the log, and drops its own list of unacknowledged deliveries.
+ *
+ * consumer_take_positions - copies the sequences in `from`, such as the last delivered one and the
+ * ack floor, to the consumer.
  */
 struct deliveries *consumer_shown_deliveries(struct js_consumer *);
 void consumer_follow_log(struct js_consumer *);
