@@ -19,9 +19,15 @@
  * not relay to another such copy: the election would restart that time for both. */
 /* clang-format off */
 static const enum stance stances[CLAIMS][CONTESTS] = {
-	/* Columns 1 and 2: no healthier copy exists; one exists.  Columns 3 to 5 are for a group
-	 * without a leader: the best other candidate is complete; it may still hold messages that
-	 * the last leader deleted; there is none. */
+	/*
+	 * The columns (enum contest):
+	 *
+	 *	1  no healthier copy is available
+	 *	2  a healthier copy is available
+	 *	3  no leader, and another member has a complete copy
+	 *	4  no leader, and the other candidates have not finished catching up
+	 *	5  no leader, and no other member could lead
+	 */
 	[CLAIM_FULL]         = { LEAD,      LEAD,            LEAD,       LEAD,         LEAD },
 	[CLAIM_IMPAIRED]     = { LEAD,      YIELD,           LEAD,       LEAD,         LEAD },
 	[CLAIM_UNRECONCILED] = { WATCH,     WATCH,           RELAY,      WATCH,        WATCH },

@@ -25,12 +25,12 @@ enum claim {
 	CLAIMS
 };
 
+/* The CONTEST_VACANT* values apply once the group has had no leader for some seconds. */
 enum contest {
 	/* No healthier copy is reachable, or the healthier one has recently failed to be
 	 * elected. */
 	CONTEST_UNRIVALLED,
 	CONTEST_OUTRANKED,
-	/* In the remaining cases the group has had no leader for some seconds. */
 	/* The group has no leader.  Another member has a complete copy of the stream, and could
 	 * lead once its Raft log is up to date. */
 	CONTEST_VACANT,
@@ -38,7 +38,7 @@ enum contest {
 	 * up: they have the messages, but may lack deduplication ids and may still hold messages
 	 * that the last leader deleted. */
 	CONTEST_VACANT_UNRECONCILED,
-	CONTEST_VACANT_ALONE, /* no other member could lead */
+	CONTEST_VACANT_ALONE, /* The group has no leader, and no other member could lead. */
 	CONTESTS
 };
 
@@ -54,9 +54,9 @@ enum stance {
 
 struct claimant { /* the facts about a stream's replica that decide whether it may lead */
 	enum fitness state;
-	/* Whether the copy may lead at its stage of catching up (sync.h).  Overridden by
-	 * CANDIDACY_FULL once no better copy can lead, and by CANDIDACY_NONE if the replica has
-	 * failed. */
+	/* Whether the copy has caught up far enough to lead (sync.h).  A copy that may lead only as
+	 * a last resort has CANDIDACY_FULL here once fitness_may_lead() allows it to.  A failed
+	 * replica always has CANDIDACY_NONE. */
 	enum candidacy candidacy;
 	/* The group began from this copy, whose messages the Raft log does not describe yet. */
 	bool is_founder;

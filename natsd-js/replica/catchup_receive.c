@@ -1,7 +1,9 @@
 /*
- * A snapshot describes a stream without its messages.  A replica that is behind one removes what the
- * snapshot lacks, and asks the leader for the rest.  Meanwhile it applies nothing and does not lead.
- * Afterwards it has to be reconciled (reconcile.h).
+ * Catch-up of a stream's replica that is behind the leader's Raft snapshot.  The snapshot says
+ * which sequences exist, but holds no messages.  The replica removes the messages that no longer
+ * exist, and fetches the missing ones from the leader.  Meanwhile it applies no log entries and
+ * does not lead.  Afterwards it still has to get the leader's deduplication ids and deletions
+ * (reconcile.h).
  */
 #include "config.h"
 
@@ -18,18 +20,24 @@
 
 struct catchup {
 	struct stream_summary goal;
-	struct buf note;	  /* of that snapshot */
+	/* The JSON that natsd has added to the snapshot being caught up to (note_of_summary); may
+	 * be empty. */
+	struct buf note;
 	bool to_snapshot;
-	size_t range;		  /* of goal.deleted: the next to remove */
+	/* Index in goal.deleted of the next range of messages to remove from this copy. */
+	size_t range;
 	struct call call;
-	uint64_t leader;	  /* that was asked */
+	/* Peer id of the leader to which the last catch-up request was sent. */
+	uint64_t leader;
 	int64_t ask_at;
 	int64_t progress_at; /* when the catch-up began, or last stored a message */
 };
 
 /* ---- removing ---- */
 
-/* Nothing would repeat a removal that an unreadable block has made fail. */
+/* Converts the result of a removal during a catch-up.  A failure that may pass, such as an
+ * unreadable block, becomes a wait for the disk, since nothing else would repeat the removal.
+ * Other failures are ignored. */
 static enum result
 as_removal(const struct js_stream *s, enum result r, const struct err *err)
 {
@@ -87,7 +95,8 @@ stop_leader(struct request *rq, struct replica *r, const char *why)
 	r->log.catchup->ask_at = r->stream->js->now + RETRY_NS;
 }
 
-/* The sequences that a message of the leader stands for. */
+/* Decodes a catch-up item from the leader: a message, or a range of deleted sequences.  *range gets
+ * the sequences that it covers.  0; -1: malformed. */
 static int
 decode(struct replica *r, struct str item, struct op_message *m, struct seq_range *range)
 {
@@ -102,7 +111,9 @@ decode(struct replica *r, struct str item, struct op_message *m, struct seq_rang
 	return (0);
 }
 
-/* An empty message ends the leader's part; any text in the reply stops it. */
+/* Stores one message, or range of deleted sequences, that the leader has sent for a catch-up, and
+ * acknowledges it with an empty reply.  A reply with an error text makes the leader stop sending.
+ * The empty message with which the leader ends a batch also ends the current request. */
 static void
 take(struct request *rq, void *replica)
 {
@@ -148,7 +159,8 @@ ask(struct replica *r, const struct assignment *as, uint64_t index)
 	json_kbool(&j, "delete_ranges", true);
 	json_ku64(&j, "min_applied", index);
 	call_send(&c->call, as->sync, 0, call_body_end(&j));
-	/* A new leader subscribes a moment after its election. */
+	/* Repeat the first request to a leader sooner: if it was just elected, it may not have
+	 * subscribed to catch-up requests yet. */
 	c->ask_at = r->stream->js->now + (c->leader != r->group.status.leader ? RETRY_NS : STALL_NS);
 	c->leader = r->group.status.leader;
 }
@@ -221,7 +233,8 @@ catchup_cancel(struct replica *r)
 	group_await_backlog(&r->group);
 }
 
-/* An empty stream may have been restored with first_seq 1. */
+/* Adopts the leader's first_seq of 1 for a stream that has never had a message.  Such a stream
+ * normally reports 0, but a restore may have set 1. */
 static enum result
 take_first_seq(struct js_stream *s, const struct stream_summary *goal)
 {

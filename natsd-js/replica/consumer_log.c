@@ -427,9 +427,9 @@ apply_item(struct group *g, const struct log_item *item)
 	return (RESULT_OK);
 }
 
-/* Applies a committed item of a consumer's log.  A log that was lost is applied again from its
- * start.  Unless it begins with a snapshot, the committed state (the ledger) has to be cleared
- * first. */
+/* Applies a committed item of a consumer's Raft log.  After this server has lost the log, it
+ * applies all items again from the start.  The consumer state built from them before (r->ledger)
+ * must then be cleared, unless the first item is a snapshot, which replaces it. */
 static enum result
 apply(struct group *g, const struct log_item *item)
 {
@@ -484,9 +484,10 @@ status(struct js_consumer *c)
 	if (!consumer_is_replicated(c))
 		return ((struct consumer_log_status){ &c->progress, c->progress.settled_from,
 		    .provisional = replica_lacks_start(r), .pauses = r->parks });
-	/* `followed` tells the caller to read a follower's progress from the state that the Raft
-	 * log has committed (the ledger).  It is false once a follower that leaves its group has
-	 * copied the ledger into the consumer, because the ledger is about to be freed. */
+	/* On a follower, `followed` tells the caller to read the consumer's progress from
+	 * r->ledger, the state that Raft has committed.  A follower that leaves its group copies
+	 * that state into the consumer before the ledger is freed; from then on `followed` is
+	 * false. */
 	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
 	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
 	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0,

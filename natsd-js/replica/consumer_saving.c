@@ -1,6 +1,8 @@
 /*
- * A consumer's leader sends its state to the server that makes a backup.  A long state is written in slices, while
- * this server's copy of the stream is frozen.  If the lead is lost meanwhile, the asker repeats its request.
+ * On a consumer's leader: sends the consumer's state to the server that is making a backup of the
+ * stream.  A large state is encoded over several turns, during which this server's copy of the
+ * stream does not change.  If the leadership is lost meanwhile, the other server repeats its
+ * request.
  */
 #include "config.h"
 
@@ -14,9 +16,9 @@ struct saving {
 	struct replica *replica;
 	struct timer timer;
 	struct backup_entry entry;
-	struct buf text; /* not sent yet */
+	struct buf text; /* the part of the consumer's encoded state that is not sent yet */
 	struct str reply;
-	bool in_pieces; /* the asker understands those */
+	bool in_pieces; /* the requester accepts the consumer's state split over several messages */
 	uint64_t id, sent;
 };
 

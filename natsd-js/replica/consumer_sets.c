@@ -1,12 +1,15 @@
 /*
  * A stream's members tell each other whether they know the same consumers.
  *
- * A consumer of an interest stream is confirmed only when the stream's leader and a majority of its members have
- * followed the assignment (replica_answer.c).  So if a majority, asked in the present term, has no newer assignment
- * than the leader, that knows every confirmed consumer and may remove what they have acknowledged.  A new leader
- * always asks, since it may not have noticed yet that it is cut off from the meta leader.
+ * The creation of a consumer on an interest stream is confirmed to the client only when the
+ * stream's leader and a majority of its members have applied the assignment (replica_answer.c).  So
+ * if a majority, asked in the present term, has no newer assignment than the leader, the leader
+ * knows every confirmed consumer, and may remove the messages that all of them have acknowledged.
+ * A new leader always asks, since it may not have noticed yet that it is cut off from the meta
+ * leader.
  *
- * On the same evidence a consumer with one replica serves after its server has started without a meta leader.
+ * The same check lets a consumer with one replica serve after its server has started without a meta
+ * leader.
  */
 #include "config.h"
 
@@ -35,15 +38,19 @@ is_wanted(const struct replica *r)
 {
 	const struct cluster *cl = r->cluster;
 
-	if (r->duty != DUTY_LEAD && r->group.leading) /* a revival may be using the roll call */
+	/* Do not poll the members about their consumers while this server is elected but not
+	 * serving yet.  A replica runs one poll at a time, and recovery from a lost log
+	 * (log_revival.c) may need its own. */
+	if (r->duty != DUTY_LEAD && r->group.leading)
 		return (false);
 	if (r->duty == DUTY_LEAD && r->stream->config->retention == RETENTION_INTEREST)
 		return (!cl->current || !consumer_sets_are_known(r));
 	return (!cl->was_current && cl->meta.status.leader == 0 && r->group.status.leader != 0 && r->log.consumers > 0);
 }
 
-/* The index in the meta log of the last change of the stream or its consumers.  0: this server cannot tell, because
- * its store is ahead of what it has applied of that log. */
+/* Returns the meta log index of the last change to the assignments of the stream or its consumers.
+ * 0: unknown, as while the stream is loading, or has stored consumers whose assignments this server
+ * has not applied yet. */
 uint64_t
 consumer_sets_last_index(const struct replica *r)
 {
@@ -54,8 +61,10 @@ consumer_sets_last_index(const struct replica *r)
 	return (MAX(a->index, a->consumers_index));
 }
 
-/* RESULT_OK: a majority has answered in the present term, and nobody knew a newer assignment.
- * Earlier releases do not say `assigned`.  Their answers count while the meta log is current here. */
+/* Polls the stream's members for consumer assignments that this server has not applied yet.
+ * RESULT_OK: a majority has answered in this term, and none knows of any.  WAIT_PEER: too few have
+ * answered.  Earlier releases do not report their newest assignment, so their answers count only
+ * while this server is up to date with the meta log. */
 static enum result
 ask_members(struct replica *r)
 {
@@ -69,7 +78,9 @@ ask_members(struct replica *r)
 	return (peers_common(&counted, &members).n >= majority_of(members.n) ? RESULT_OK : WAIT_PEER);
 }
 
-/* A nats-server confirms a consumer without asking the other members, so beside one only the meta log can tell. */
+/* Establishes whether this server knows all of the stream's consumers, by polling the other
+ * members.  If one is a nats-server, which confirms a new consumer without waiting for a majority,
+ * a poll proves nothing.  This server must then be up to date with the meta log instead. */
 void
 consumer_sets_tend(struct replica *r, bool repeat)
 {
@@ -89,7 +100,8 @@ consumer_sets_tend(struct replica *r, bool repeat)
 		return;
 	}
 	r->log.consumers_agreed_term = r->group.status.term;
-	r->log.lacks_consumers |= a->applied_consumers > r->log.consumers; /* not all are settled yet */
+	/* Some assigned consumers may not have been created on this server yet. */
+	r->log.lacks_consumers |= a->applied_consumers > r->log.consumers;
 	if (r->stream->retention_waited && !retention_lacks_consumers(r->stream))
 		retention_review(r->stream);
 }

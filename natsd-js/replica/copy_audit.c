@@ -230,8 +230,9 @@ choose_slice(struct stream *stored, struct audit *a)
 {
 	uint64_t first = stream_first_seq(stored), last = stream_last_seq(stored);
 
-	/* An empty copy has no range to compare; it uses its last sequence, so that it is still
-	 * checked against the leader. */
+	/* Start no earlier than this copy's first message, unless the leader has older ones
+	 * (a->head).  An empty copy starts at its last sequence, so that it still has a range to
+	 * compare with the leader. */
 	if (a->head == 0 && a->first < first)
 		a->first = a->first == 0 && first > last ? last : first;
 	if (a->first == 0 || a->first > last)
@@ -330,7 +331,8 @@ copy_audit_ask_to_evict(struct js_stream *s)
 {
 	struct audit *a = s->replica->log.audit;
 
-	/* Ask at once, unless a request is open: its reply then schedules the next one. */
+	/* Send the leader the request to evict old messages now, unless one is still unanswered or
+	 * the leader has declined.  The reply to an unanswered request schedules the next. */
 	if (a->eviction == LEADER_EVICTS)
 		a->room_at = s->js->now;
 	replica_due(s->replica, a->room_at);
@@ -423,7 +425,9 @@ copy_audit_tend(struct replica *r)
 		replica_due(r, now + STEP_NS);
 	} else if (group_is_current(&r->group) && !sync_is_fetching(r->log.stage)) {
 		if (a->term != r->group.status.term)
-			a->rounds = 0; /* the new leader may agree, or may send no digests */
+			/* Count mismatches anew: the new leader's copy may equal ours, or it may
+			 * send no hashes to compare. */
+			a->rounds = 0;
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
 			resolve_difference(r, a, now);
 			return;

@@ -318,9 +318,9 @@ fitness_lag(const struct replica *r, uint64_t peer)
 
 /* ---- comparing copies ---- */
 
-/* Whether the peer's copy is healthier than this one.  If both have lost messages, the highest
- * sequence that only one of them holds decides.  The copy that holds it is better, since the other
- * can fetch everything from that sequence on from it. */
+/* Whether the peer's copy is healthier than this one.  If both have lost messages, take the highest
+ * sequence that only one of them holds.  The copy that holds it is better: as leader, it can resend
+ * all messages from that sequence on, without the other copy losing any. */
 static bool
 has_better_copy(const struct replica *copy, uint64_t peer)
 {

@@ -1,6 +1,7 @@
 /*
- * The leader of a consumer sends its dead letters, in the order of the stream.  The deliveries that wait have the mark
- * LETTER_SENDING, which is neither stored nor logged: a new leader finds them overdue, and marks them again.
+ * A consumer's leader sends its dead letters (messages that it has given up delivering) to their
+ * target stream, in sequence order.  Deliveries that wait for this are marked LETTER_SENDING, in
+ * memory only: a new leader sees that their ack wait has expired, and marks them again.
  */
 #include "config.h"
 
@@ -12,25 +13,43 @@
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/letters.h"
 
-#define ROUND_BYTES ((size_t)256 << 10) /* after which no further letter joins it */
+/* Size at which a request to the target stream takes no more dead letters. */
+#define ROUND_BYTES ((size_t)256 << 10)
 #define PATIENCE_FIRST_NS (250 * NS_PER_MS)
 #define PATIENCE_MOST_NS (4 * NS_PER_S)
 #define LETTER_STEPS 8u
 
-struct letters { /* while some wait, or the target may have receipts */
+/* A consumer leader's state for sending dead letters (messages that the consumer has given up on)
+ * to their target stream.  It exists while some wait to be sent, or the target may still keep its
+ * list of those that it has stored, which prevents duplicates. */
+struct letters {
 	struct replica *replica;
 	struct js_consumer *consumer;
 	struct timer timer;
-	struct call call;	     /* open while a round is in flight */
-	int64_t patience;	     /* with the next one */
-	uint64_t ticket;	     /* 0: none */
-	uint64_t from;		     /* no delivery below has the mark */
-	struct fifo stored, refused; /* u64: of the last reply, and not settled yet */
-	char why[API_TEXT_MAX];	     /* of its refusals */
-	size_t letter_bytes;	     /* the mean of the last round */
-	bool ended;		     /* the last reply had no ticket, so the target has no receipts */
-	bool after_reset;	     /* the next receipts are void */
-	bool warned;		     /* of a server of the target */
+	/* The request to the target stream's leader; open until its reply arrives. */
+	struct call call;
+	/* Nanoseconds before the next retry; doubles up to PATIENCE_MOST_NS until a reply
+	 * arrives. */
+	int64_t patience;
+	/* Token from the target stream's leader that permits one request with dead letters
+	 * (letters.h); 0: none. */
+	uint64_t ticket;
+	/* No dead letter below this stream sequence waits to be sent. */
+	uint64_t from;
+	/* Sequences (u64) of the dead letters that the target stream's last reply reported as
+	 * stored or refused, and whose deliveries have yet to be updated. */
+	struct fifo stored, refused;
+	/* The reason that the target stream gave for refusing dead letters. */
+	char why[API_TEXT_MAX];
+	/* Mean size of the dead letters in the last request to the target stream. */
+	size_t letter_bytes;
+	/* The target stream's last reply ended the exchange: it no longer tracks which of this
+	 * consumer's dead letters it has stored, and expects no further request. */
+	bool ended;
+	/* The consumer was reset, so the next reply's list of stored dead letters is ignored. */
+	bool after_reset;
+	/* It has been logged that a server of the target stream does not support dead letters. */
+	bool warned;
 };
 
 static void on_timer(struct timer *);
@@ -108,7 +127,9 @@ letters_stop(struct replica *r)
 static void
 finish(struct letters *l)
 {
-	consumer_due(l->consumer, l->consumer->js->now); /* it may be inactive by now */
+	/* Have the consumer check its inactive_threshold, which does not apply while dead letters
+	 * are pending. */
+	consumer_due(l->consumer, l->consumer->js->now);
 	letters_stop(l->replica);
 }
 
@@ -141,7 +162,9 @@ may_go_on(const struct letters *l)
 	return (js_stream_pauses_consumers(s) ? WAIT_STREAM : lane_may_go_on(s->lane));
 }
 
-/* A receipt also counts for a delivery that is no letter, because this leader has not found it overdue yet. */
+/* Handles the reply of the stream to which the messages in `seqs` were sent as dead letters.  If it
+ * has `stored` them, the consumer's pending deliveries of those messages end, even ones that this
+ * leader has not yet found overdue.  Otherwise a retry is scheduled. */
 static enum result
 settle(struct letters *l, struct fifo *seqs, bool stored)
 {
@@ -165,7 +188,8 @@ settle(struct letters *l, struct fifo *seqs, bool stored)
 
 /* ---- the deliveries that wait ---- */
 
-/* NULL: none, or the slice has ended. */
+/* Finds the next delivery, from sequence *from on, that is to be sent as a dead letter, and
+ * advances *from.  NULL: there is none, or the slice has ended. */
 static struct delivery *
 next_to_send(struct deliveries *open, uint64_t *from)
 {
@@ -178,7 +202,9 @@ next_to_send(struct deliveries *open, uint64_t *from)
 	return (d != NULL && d->letter == LETTER_SENDING ? d : NULL);
 }
 
-/* There is no target.  If the consumer no longer asks for letters, the deliveries time out again. */
+/* Handles the waiting dead letters when there is no stream to send them to.  They are retried later
+ * or, if the consumer is no longer configured for dead letters, become ordinary overdue
+ * deliveries. */
 static void
 withdraw(struct letters *l)
 {
@@ -237,7 +263,8 @@ write_letter(const struct js_consumer *c, const struct delivery *d, const struct
 	arena_free(&memory);
 }
 
-/* RESULT_OK: the letter is in the round. */
+/* Appends message `seq` as a dead letter to the request in `body`.  Only RESULT_OK means that it
+ * was added. */
 static enum result
 add_letter(struct letters *l, uint64_t seq, struct buf *body)
 {
@@ -265,7 +292,8 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	return (r == RESULT_OK ? r : RESULT_AGAIN);
 }
 
-/* RESULT_OK: the round has at least one letter. */
+/* Appends the next batch of waiting dead letters to the request `body`.  RESULT_OK: at least one
+ * was added. */
 static enum result
 add_letters(struct letters *l, struct buf *body)
 {
@@ -308,7 +336,8 @@ send_round(struct letters *l, const struct asset *target)
 
 /* ---- the timer ---- */
 
-/* Such a server would lose the receipts. */
+/* Whether the target stream has a server without support for dead letters; logs that once.  Such a
+ * server would lose the record of which letters are already stored, which prevents duplicates. */
 static bool
 has_plain_host(struct letters *l, const struct asset *target)
 {

@@ -1,7 +1,9 @@
 /*
- * When all members of a memory stream have lost its log, any of them can be elected, although others may still have
- * messages or consumers.  So the first leader of the new log asks the members.  It hands over to the one with the most
- * recent messages, and otherwise continues behind every sequence that a copy or a consumer remembers.
+ * Restarts a memory stream whose members have all lost its Raft log.  Any member can then be
+ * elected, although others may still have messages or consumers.  So the first leader of the new
+ * log asks the members what they have.  If one has more recent messages, the leader steps down in
+ * its favour.  Otherwise it numbers new messages above every sequence that a copy or a consumer
+ * remembers.
  */
 #include "config.h"
 
@@ -12,14 +14,18 @@
 
 #define PATIENCE_NS (3 * NS_PER_S)
 
-/* A natsd leader begins its term with a note.  A nats-server writes none, so beside one their absence shows no loss. */
+/* Whether the stream's in-memory Raft log shows no earlier leader, and so may have been lost.  A
+ * natsd leader logs an entry of its own at the start of its term.  A nats-server does not, so the
+ * result is false if a member is known to be one. */
 static bool
 lacks_history(const struct replica *r)
 {
 	return ((r->group.opening.options & GROUP_VOLATILE) != 0 && r->log.noted_term == 0 && support_plain_host(asset_of(r)) == 0);
 }
 
-/* A consumer that waits for its start sequence has seen no message. */
+/* If this replica of a memory stream has lost its Raft log, returns the highest sequence that the
+ * stream has stored or a consumer has passed; else 0.  A consumer that is still at its
+ * opt_start_seq is ignored, since it has seen no message. */
 uint64_t
 log_revival_last_used(const struct replica *r)
 {
@@ -58,6 +64,8 @@ log_revival_advance(struct replica *r)
 	used = log_revival_last_used(r);
 	if ((used = MAX(used, call->used)) <= stream_last_seq(r->stream->stored) || r->stream->config->mirror != NULL)
 		return (RESULT_OK);
-	r->logging = LOGGING_PARTIAL; /* its snapshot makes the others remove what it lacks */
+	/* Have this leader log a snapshot, which makes the followers remove the messages that it
+	 * lacks. */
+	r->logging = LOGGING_PARTIAL;
 	return (catchup_give_up(r, used));
 }

@@ -1,8 +1,11 @@
 /*
- * Scaling and moving.  The meta leader records where an asset should be; the asset's leader adds and
- * removes one member at a time, and reports each step.  A server must be in the assignment before it
- * can join.  It becomes a member only if the complete copies are a majority afterwards, and otherwise
- * fetches the messages as a learner first.  It holds all the data before another one leaves.
+ * Scales a stream or consumer, or moves it to other servers.  The meta leader records where the
+ * asset should be; the asset's leader adds and removes one Raft member at a time, and reports each
+ * step.
+ *
+ * A server must be in the assignment before it can join.  It becomes a member only if the members
+ * with a complete copy will still be a majority; otherwise it first fetches the messages as a
+ * learner.  An old member leaves only once the new one holds all the data.
  */
 #include "config.h"
 
@@ -12,18 +15,22 @@
 #include "natsd-js/replica/replica.h"
 
 #define CHECK_NS     (200 * NS_PER_MS)
-#define REPEAT_NS    CHECK_NS	     /* of an unchanged report */
+/* Interval at which an unchanged progress report is sent to the meta leader again. */
+#define REPEAT_NS    CHECK_NS
 #define ROLL_CALL_NS NS_PER_S
 #define SETTLE_NS    (10 * NS_PER_S)
 
 struct migration {
-	const char *type, *description; /* of what it waits for */
+	/* What the migration is waiting for: a category and a text. */
+	const char *type, *description;
 	int64_t reported_at, asked_at, called_at;
 	struct roll_call *roll_call;
-	uint64_t report;	/* hash of the last one */
-	uint64_t goal_seq;	/* a member with this sequence holds the stream */
-	struct peers complete;	/* those that do */
-	struct call call;	/* for their positions */
+	uint64_t report;	/* hash of the last progress report sent to the meta leader */
+	/* The stream sequence that a member must reach for its copy to count as complete. */
+	uint64_t goal_seq;
+	/* The members and learners known to have a complete copy of the stream, up to goal_seq. */
+	struct peers complete;
+	struct call call;	/* asks the members how far their copies have come */
 };
 
 struct step {
@@ -34,10 +41,12 @@ struct step {
 	const struct desired *desired;
 	struct peers members, live;
 	struct peers complete; /* members and learners that hold the data */
-	struct peers ready;    /* the members among them */
+	/* The group's members that hold the data, not counting learners. */
+	struct peers ready;
 };
 
-/* Like all steps below: true if it has acted, or has to wait. */
+/* Records what the migration waits for, and returns true.  Each migration step below returns true
+ * if it has acted or has to wait. */
 static bool
 wait_for(const struct step *x, const char *type, const char *description)
 {
@@ -77,7 +86,9 @@ report(const struct step *x, const char *key, const struct peers *peers, bool ma
 	return (wait_for(x, "meta", description));
 }
 
-/* A member with all messages may still need this leader for their ids and gaps, and cannot lead until then. */
+/* Handles a member's reply with its stream state, and notes if its copy is complete.  Having all
+ * messages is not enough: a member that is `catching_up` may still need deduplication ids and
+ * deleted sequences from this leader, and cannot lead until then. */
 static void
 take_position(struct request *rq, void *replica)
 {
@@ -92,7 +103,8 @@ take_position(struct request *rq, void *replica)
 	replica_due(r, rq->js->now);
 }
 
-/* The log alone does not show whether a member has fetched the messages behind a snapshot. */
+/* Asks the members for their last stored sequence.  Their Raft positions do not show whether they
+ * have fetched the messages that a snapshot covers. */
 static void
 ask_positions(struct replica *r, struct migration *m)
 {
@@ -113,7 +125,8 @@ complete_peers(const struct step *x)
 	struct peers current = group_peers(&x->r->group, PEER_CURRENT);
 	struct peers complete = { 1, { x->r->cluster->self } };
 
-	current = peers_common(&current, &x->assigned->peers); /* the others delete their copies */
+	/* Count only assigned peers, since unassigned ones will delete their copies. */
+	current = peers_common(&current, &x->assigned->peers);
 	x->m->complete = peers_common(&x->m->complete, &x->assigned->peers);
 	PEERS_FOREACH(id, &current) {
 		if (x->r->consumer == NULL &&
@@ -146,7 +159,9 @@ remove_member(const struct step *x, uint64_t id)
 	return (wait_for(x, "membership", "stepping down before removing ourselves"));
 }
 
-/* A server counts as live for seconds after its end; its farewell or its lag shows that sooner. */
+/* Returns this server and the members that are online and hold all committed entries.  Raft counts
+ * a stopped server as live for some seconds; its shutdown event or its lagging log reveals the stop
+ * sooner. */
 static struct peers
 level_members(const struct step *x)
 {
@@ -159,13 +174,18 @@ level_members(const struct step *x)
 	return (level);
 }
 
-/* The most valuable first: this server, those with the data, those that answer. */
+/* Returns `set` sorted by how much each server is worth keeping in the group.  Those with an
+ * up-to-date log or the data come first, this server ahead of its equals; then those that are
+ * merely reachable; then the rest. */
 static struct peers
 by_value(const struct step *x, const struct peers *set)
 {
 	struct peers level = level_members(x), order = peers_common(&level, &x->ready);
 
-	order = peers_union(&order, &level); /* their positions may still be on the way */
+	/* `order` begins with the servers that have both an up-to-date log and the stream's
+	 * messages.  Append those with only the log, since they may just not have reported their
+	 * messages yet. */
+	order = peers_union(&order, &level);
 	order = peers_union(&order, &x->ready);
 	order = peers_union(&order, &x->live);
 	order = peers_union(&order, &x->members);
@@ -182,7 +202,9 @@ remove_unassigned(const struct step *x)
 	return (extra.n > 0 && remove_member(x, extra.id[extra.n - 1]));
 }
 
-/* In an idle group nothing shows for seconds that a member has crashed, so the members are asked. */
+/* For a scale-down, chooses the servers that keep their replicas and reports them to the meta
+ * leader; false if there is no scale-down.  Members that answer a poll are preferred, since in an
+ * idle group a crash goes unnoticed for seconds. */
 static bool
 choose_survivors(const struct step *x)
 {
@@ -207,8 +229,13 @@ choose_survivors(const struct step *x)
 }
 
 /*
- * A server that has not caught up is in doubt, and a majority without it has to end that.  A member seems current for
- * seconds after its end, so the majority may rise for such a server only if one complete member is to spare.
+ * Works on adding the next assigned server to the Raft group; false if all are members.
+ *
+ * A new member that has not caught up may have lost entries, and counts only after a majority
+ * without it has confirmed its log.  So a server without the data is added only if the members with
+ * the data form a majority of the enlarged group.  If the addition raises the quorum, one more is
+ * required, since a crashed member still looks up to date for seconds.  A server that cannot be a
+ * learner is exempt once its log is current.
  */
 static bool
 add_member(const struct step *x)
@@ -309,8 +336,15 @@ drive(struct step *x)
 	}
 }
 
-/* An operator has removed so many servers that the others cannot elect a leader.  Or they have lost a log in memory, and
- * begun a new one with a server that was about to leave.  After SETTLE_NS, a current meta log knows every member's assignment. */
+/*
+ * Forces members out of a leaderless group, so that the rest can elect a leader.  Normally only
+ * servers that an operator has removed are forced out.
+ *
+ * An in-memory group that lost its log may have restarted with a member that was about to leave.
+ * So after SETTLE_NS without a leader, such a group drops every member that is not in its
+ * assignment.  The delay lets the meta log deliver the assignment of any member that has just
+ * joined.
+ */
 static void
 evict(const struct step *x)
 {
@@ -324,7 +358,9 @@ evict(const struct step *x)
 		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, peers_encode(&gone, ids));
 }
 
-/* A meta leader of nats-server 2.14 moves a stream by giving it more peers than replicas. */
+/* Whether no migration is needed: the group's members are the assigned servers and, for a stream,
+ * no more than its replica count.  A surplus means a move, since a meta leader of nats-server 2.14
+ * moves a stream by assigning it more peers than replicas. */
 static bool
 is_at_rest(const struct step *x)
 {

@@ -76,9 +76,9 @@ refetch_begin(struct replica *r, uint64_t from)
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
 	r->stream->repair_from = from;
 	replica_replay(r);
-	/* Have the log compacted soon after it is applied again.  If applying these entries is what
-	 * makes the copy differ, the next repair then fetches their messages from the leader
-	 * instead. */
+	/* Force a compaction of the Raft log soon after this replay.  If the log's own entries make
+	 * the copy differ from the leader's, a second repair then cannot replay them, and fetches
+	 * their messages from the leader instead. */
 	r->group.compaction.entries = r->group.compact_entries;
 	reconcile_begin(r, from - 1);
 	replica_sync(r, SYNC_DIFFERS);
@@ -202,7 +202,9 @@ verify_next_slice(struct replica *r)
 			break;
 		x->verified = stream_lost_run_end(stored, shared);
 		if (steps_spent())
-			return; /* the leader's next reply to refetch_ask continues the search */
+			/* The time slice is used up.  The search continues at the leader's next
+			 * reply to refetch_ask(). */
+			return;
 	}
 	last = MIN(copy_audit_slice_end(stored, first), MAX(first, x->end));
 	ask_to_read(r, first, shared != 0 ? MIN(last, shared - 1) : last);
@@ -239,10 +241,10 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 	verify_for_discard(r);
 }
 
-/* Chooses the lost sequence at which this copy is truncated and fetched again, then has the leader
- * check that it can read its messages from there on.  That range may include a message that the
- * leader has lost only if every copy has lost it.  A nats-server leader cannot be asked for the
- * check. */
+/* Plans the repair of a copy that has lost messages: chooses the lost message from which the copy
+ * is truncated and fetched again.  The leader must have all messages from there on, except those
+ * that every copy has lost.  Then asks the leader to check that it can read them, unless it is a
+ * nats-server, which has no such check. */
 static void
 plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_last_seq)
 {

@@ -339,9 +339,9 @@ awaits_founder(struct replica *r)
 	uint64_t founder = as != NULL ? membership_founder(&as->group) : 0;
 	unsigned state = group_peer(&r->group, founder)->state;
 
-	/* Do not wait for a founder that runs nats-server.  A natsd logs the configuration when it
-	 * leads, which ends the wait.  A nats-server does not, so for a stream that is really empty
-	 * the wait would never end. */
+	/* Do not wait for the founder, the server from which the group began, to lead if it runs
+	 * nats-server.  The wait ends when a leader logs the configuration, which only natsd does,
+	 * so for a stream that is really empty it would never end. */
 	if (founder == r->cluster->self || !(state & PEER_MEMBER) || node_of(r->cluster, founder)->ignores_offers)
 		return (false);
 	if ((state & PEER_LIVE) && r->stream->js->now >= r->resume_until) {
@@ -405,7 +405,9 @@ replica_lose_log(struct group *g)
 
 	r->logging = LOGGING_PARTIAL;
 	if (r->consumer == NULL) {
-		r->log.noted_term = 0; /* the new log may reuse term numbers */
+		/* Forget the term in which a leader last logged the stream's configuration, since
+		 * the new log may reuse term numbers. */
+		r->log.noted_term = 0;
 		if (sync_is_fetching(r->log.stage))
 			replica_sync(r, SYNC_REOPENED);
 	} else {
@@ -436,8 +438,10 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
 
 	fitness_review(r);
-	/* Having caught up with the log does not prove that the restored stream has arrived: the
-	 * log's first entry comes before the stream's snapshot. */
+	/* This copy waits while another server restores the stream from a backup.  End the wait
+	 * only when some of the stream's state has arrived.  Being up to date with the Raft log is
+	 * not enough, since the log gets its first entry before the leader adds the restored
+	 * stream's snapshot. */
 	if (r->awaits_restore && group_is_current(g) && !sync_is_fetching(r->log.stage) &&
 	    (r->log.configured != 0 || r->log.noted_term != 0 || stream_last_seq(r->stream->stored) > 0))
 		r->awaits_restore = false;

@@ -69,8 +69,8 @@ enum start { /* whether a consumer has chosen its first sequence */
 enum departure { /* how far a replica has come in leaving its Raft group */
 	DEPARTURE_NONE,
 	DEPARTURE_DRAINING,
-	/* The replica is still leaving its group, and the consumer has already copied the committed
-	 * state. */
+	/* A consumer's replica is still leaving its group, but the state that its Raft log has
+	 * committed (the ledger) is already copied into the consumer. */
 	DEPARTURE_HAS_LEDGER,
 };
 
@@ -88,8 +88,8 @@ enum tenure {		 /* whether the cluster still assigns a stream's copy to this ser
 /* The stages of giving up the leadership; step_down.c describes them. */
 enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP_DOWN_OFFERED };
 
-/* Before a damaged copy is fetched again: the check that the leader can read all that replaces
- * it. */
+/* A damaged copy of a stream is repaired by deleting messages and fetching them from the leader
+ * again.  This is the state of the prior check that the leader can read all those messages. */
 struct refetch {
 	struct call call;
 	/* The leader of Raft term `term` has reported that it holds the messages from sequence
@@ -112,8 +112,9 @@ struct stream_log {
 	/* The last Raft term whose leader logged the stream's configuration in the stream's own log
 	 * (stream_note.c).  0 if this copy takes the configuration from the meta log instead. */
 	uint64_t noted_term;
-	/* The meta log index that this server must have applied to know the last configuration in
-	 * the stream's log, and the consumers restored with the stream; 0 if none. */
+	/* The meta log index that goes with the latest configuration in the stream's own Raft log;
+	 * 0 if none.  Until this server has applied the meta log that far, its assignment of the
+	 * stream may be outdated, and consumers restored from a backup may be missing. */
 	uint64_t configured;
 	/* This server's peer id when the copy was last matched to its assignment; 0 if not
 	 * known. */
@@ -145,9 +146,9 @@ struct stream_log {
 	 * expire messages. */
 	uint64_t config_note, expiry_note;
 	uint64_t last_proposed; /* the stream's last sequence, counting the proposals in flight */
-	/* Serial number of the last Raft proposal that may change subjects not listed in `touched`.
-	 * A publish whose checks depend on the stored messages of a subject waits until that
-	 * proposal is applied. */
+	/* Serial number of the last Raft proposal for which the leader has not recorded which
+	 * subjects it changes.  A publish whose checks depend on the stored messages of a subject
+	 * waits until that proposal is applied. */
 	uint64_t barrier;
 	/* Whether the leader records in `touched` the subjects and message ids of its unapplied
 	 * proposals.  Off until the checks of a publish first need them. */
@@ -190,9 +191,9 @@ struct stream_log {
 	/* At the last count, some of the stream's consumers were missing or not yet loaded on this
 	 * server. */
 	bool lacks_consumers;
-	/* The value of cluster->currency when this server last checked that it has all the stream's
-	 * consumers.  If the value has changed, the server has since fallen behind or caught up
-	 * with the meta log, and the check is outdated. */
+	/* cluster->currency counts how often this server has fallen behind or caught up with the
+	 * meta log.  This is its value when the server last checked that it has all the stream's
+	 * consumers; if the two differ, that check is outdated. */
 	uint64_t consumers_counted_epoch;
 	/* The meta log's applied index when this server last checked that it has all of the
 	 * stream's consumers. */
@@ -200,8 +201,8 @@ struct stream_log {
 	/* The Raft term in which a majority of the stream's members confirmed that they know no
 	 * newer consumer than this server does; 0 if none. */
 	uint64_t consumers_agreed_term;
-	/* Position among the restored consumers, which must all be assigned before the stream's
-	 * first log is opened. */
+	/* After a restore, the stream's Raft log is opened only once all its consumers have
+	 * assignments.  This iterates over the consumers to check that. */
 	struct name_walk *assigned;
 };
 
@@ -380,8 +381,9 @@ void replica_group_changed(struct replica *);
  * peers may serve. */
 void replica_confirm(struct replica *);
 void replica_lose_log(struct group *);
-/* replica_track_logged - called after each applied item.  Notes that the log now describes the
- * replica's state, and schedules compaction after a snapshot item. */
+/* replica_track_logged - call after each applied log item.  If the replica had state that its Raft
+ * log lacked (LOGGING_PARTIAL), a normal or snapshot item marks the log as complete.  A snapshot
+ * item may also schedule the log's compaction. */
 void replica_track_logged(struct replica *, const struct log_item *);
 /* replica_sync - moves the copy to the stage of catching up with its leader (sync.h) that follows
  * from the event. */
@@ -423,12 +425,11 @@ enum result replicas_load_consumers(struct js_stream *, struct stream_keys_curso
  * stops being a replica when it is first changed there. */
 void replicas_load_alone(struct js_stream *);
 /* replica_lost_meta_log - whether the meta log that assigned this copy was lost, and no later meta
- * log has assigned the copy.  A record that the stream was deleted then does not get the copy
- * deleted: the copy may come from a restored disk, and hold messages accepted after the
- * deletion. */
+ * log has assigned it.  Such a copy is kept even if the stream is recorded as deleted: it may come
+ * from a restored disk, and hold messages accepted after the deletion. */
 bool replica_lost_meta_log(const struct replica *);
-/* replica_mark_meta_loss - marks the stored replica of a stream that is not loaded as having lost its
- * meta log. */
+/* replica_mark_meta_loss - for a stream that is not loaded, records in its stored replica state
+ * that the meta log that assigned it was lost. */
 enum result replica_mark_meta_loss(struct stream *);
 /* replica_changed - has the replica's state stored with the lane's next commit. */
 void replica_changed(struct replica *);
@@ -489,10 +490,15 @@ void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
-/* note_apply - applies a committed note, natsd's own log item for configuration changes and expiry.
- * own: this server proposed it.
- * note_before_item - called before any other item.  If the item's leader writes no notes, returns
- * WAIT_PEER once, so that the configuration is taken from the meta log first. */
+/*
+ * note_apply - applies a committed note: a Raft log item, written only by natsd, that changes the
+ * stream's configuration or expires messages.  own: this server proposed it.
+ *
+ * note_before_item - call it before applying any other item.  It detects a new leader that writes
+ * no notes, such as a nats-server, and makes this follower take the stream's configuration from the
+ * meta log instead.  It then returns WAIT_PEER once, so that this happens before the item is
+ * applied.
+ */
 enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
 /* note_apply_summary - applies the configuration and other state that natsd adds to a stream's
  * snapshot (its note).  `note` is empty if the snapshot has none. */
@@ -527,8 +533,8 @@ void consumer_log_lead(struct replica *);
  * the log is deleted.  Returns RESULT_OK once the store's next commit will make all of that state
  * durable. */
 enum result consumer_log_leave(struct replica *);
-/* consumer_take_ledger - replaces the consumer's positions and pending deliveries by the committed
- * ones in the ledger. */
+/* consumer_take_ledger - replaces the consumer's positions and pending deliveries by those that its
+ * Raft log has committed, which the struct ledger holds. */
 void consumer_take_ledger(struct js_consumer *, struct ledger *);
 
 /* ---- consumer_saving.c ---- */
@@ -547,8 +553,9 @@ struct founding {
 	bool encoded;
 	/* The encoded state; empty until all pending deliveries are copied. */
 	struct buf snapshot;
-	/* Changes of the consumer since copying began, which are logged after the snapshot. */
-	struct buf lost; /* array of struct position: deliveries dropped after they were copied */
+	/* Changes of the consumer since copying began, which are logged after the snapshot.  `lost`
+	 * is an array of struct position: deliveries dropped since being copied to `state`. */
+	struct buf lost;
 	bool moved;
 };
 
@@ -635,8 +642,9 @@ void replica_check(const struct replica *);
  * has been confirmed to a client. */
 bool consumer_sets_are_known(const struct replica *);
 uint64_t consumer_sets_last_index(const struct replica *);
-/* consumer_sets_tend - asks the members, when needed, whether they know newer consumer assignments.  With
- * `repeat` it asks even if they have agreed in this term. */
+/* consumer_sets_tend - when needed, checks that this server knows all of the stream's consumers, by
+ * asking the other members whether they have newer assignments.  A successful check holds for the
+ * Raft term, unless `repeat` is set. */
 void consumer_sets_tend(struct replica *, bool repeat);
 
 /* ---- log_revival.c ---- */
@@ -655,15 +663,15 @@ struct roll_call {
 	uint64_t meta_index;
 	int64_t ask_at, interval;
 	struct peers present;
-	/* The peers whose reply said up to which meta log index they know the stream's consumers;
-	 * older releases do not say. */
+	/* The peers whose reply gave the meta log index of the last change that they know to the
+	 * stream or its consumers.  Older releases do not send that index. */
 	struct peers counted;
 	uint64_t term;	      /* term of the stream's group when the roll call began */
 	/* The highest values in the replies: the stream's last sequence, its log's applied index,
 	 * and the meta log index of the last change to the stream or its consumers. */
 	uint64_t last_seq, applied, assigned;
-	/* The highest sequence used by a message or consumer on any replying peer that has lost the
-	 * Raft log; 0 if none. */
+	/* The highest stream sequence that was stored, or passed by a consumer, on any peer that
+	 * replied that it has lost its Raft log; 0 if none. */
 	uint64_t used;
 	/* Among the peers that have lost the log and can lead, the one with the highest last
 	 * sequence, and that sequence. */
@@ -676,8 +684,9 @@ struct roll_call {
  * have a committed assignment.  Its timer fires for each reply, and when it is time to call this
  * again. */
 const struct roll_call *roll_call_poll(struct roll_call **, struct replica *, uint64_t meta_index);
-/* roll_call_poll_members - like roll_call_poll, but members that are behind with the meta log reply
- * too, and only replies of the present term count. */
+/* roll_call_poll_members - starts or continues polling the stream's servers to see which of them
+ * answer, and returns the replies so far in the present term.  A server replies even if it is
+ * behind with the meta log. */
 const struct roll_call *roll_call_poll_members(struct replica *stream);
 /* roll_call_end - frees the roll call, if there is one, and sets the pointer to NULL. */
 void roll_call_end(struct roll_call **);

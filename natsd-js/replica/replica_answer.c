@@ -10,7 +10,10 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
 
-#define CUT_OFF_NS (1500 * NS_PER_MS) /* for a server to notice that it has lost the meta leader */
+/* How long the reply to creating or updating a consumer of an interest stream waits for all
+ * reachable followers of the stream, not just a majority, to learn of the consumer.  Within this
+ * time, a server that has lost contact with the meta leader notices the loss. */
+#define CUT_OFF_NS (1500 * NS_PER_MS)
 
 static int
 write_stream(struct api_call *c, void *replica)
@@ -20,7 +23,9 @@ write_stream(struct api_call *c, void *replica)
 	return (0);
 }
 
-/* A mirror or source that asks again has lost what it did not acknowledge. */
+/* Writes the reply to a consumer's creation or update.  The consumer of a mirror or source is first
+ * reset to its ack floor, since a repeated request means that the unacknowledged deliveries were
+ * lost. */
 static int
 write_consumer(struct api_call *call, void *replica)
 {
@@ -46,10 +51,15 @@ announce(const struct replica *r)
 }
 
 /*
- * The leader of an interest stream drops what no consumer that it knows wants, so it must know this one
- * before a client does.  So must the members that could lead next, unless they know that they are behind.
- * A majority must in any case, since those can vouch for a later leader (consumer_sets.c).
- * The reply counts from this server's copy, so that must have the removals which a new filter has caused.
+ * Whether the reply to creating or updating a consumer of a replicated interest stream has to wait.
+ *
+ * The stream's leader drops messages that no consumer known to it wants, so it must learn of this
+ * consumer before the client gets the reply.  So must a majority of the members, which a later
+ * leader polls for consumers (consumer_sets.c).  Other reachable members could lead next, and are
+ * awaited for up to CUT_OFF_NS.
+ *
+ * The counts in the reply come from this server's copy of the stream, so it also waits until that
+ * has applied the removals caused by a changed filter.
  */
 static bool
 awaits_stream(struct replica *r, const struct answer *oldest)
@@ -85,8 +95,10 @@ answers_send(struct replica *r)
 		return;
 	if (leads && note_config_is_in_flight(r))
 		return;
+	/* Reply only once the consumer's first sequence is committed, since a new leader
+	 * might choose a different one. */
 	if (leads && r->consumer != NULL && replica_has_log(r) && !r->ledger.started)
-		return; /* another leader would choose another start */
+		return;
 	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
 		return;
 	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) &&

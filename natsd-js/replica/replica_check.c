@@ -1,5 +1,6 @@
 /*
- * What holds for a replica between two turns.  A violation ends natsd-js before the turn's changes are committed.
+ * Checks the invariants of a replica.  A violation ends natsd-js before the turn's changes are
+ * committed.
  */
 #include "config.h"
 

@@ -1,5 +1,6 @@
 /*
- * The causes of stream/diagnosis.h that lie in a group.
+ * Diagnoses (stream/diagnosis.h) a stream or consumer that is held up by the state of its Raft
+ * group.
  */
 #include "config.h"
 
@@ -14,7 +15,8 @@ leader_name(const struct replica *r)
 	return (node_of(r->cluster, r->group.status.leader)->name);
 }
 
-/* Only a leader knows which members answer.  A follower knows that of its leader. */
+/* Whether the replica's Raft group cannot commit; if so, fills in `d`.  Only a leader knows which
+ * members answer, so a follower checks just that it hears a leader. */
 static bool
 lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
 {
@@ -38,7 +40,7 @@ lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
 	    " servers, and its leader reaches only %u.", what, g->status.quorum, g->status.size, live.n));
 }
 
-/* It has a quorum, and does not serve. */
+/* Explains why a replica does not serve although its group has a quorum. */
 static bool
 explain_standby(const struct replica *r, struct diagnosis *d)
 {
@@ -50,7 +52,9 @@ explain_standby(const struct replica *r, struct diagnosis *d)
 	return (diagnose(d, CAUSE_STARTING, 0, "This server is about to take the lead."));
 }
 
-/* The consumer itself explains a disk that is full, fails or hangs, as on a single server. */
+/* Whether this server's replica of the stream is offline, catching up or otherwise unable to serve;
+ * if so, fills in `d`.  A full, failing or hanging disk is left to the consumer's own diagnosis, as
+ * on a single server. */
 static bool
 explain_copy(const struct js_stream *s, struct diagnosis *d)
 {
@@ -91,7 +95,8 @@ diagnose_consumer(const struct js_consumer *c, struct diagnosis *d)
 	if (replica_has_log(r) && setting != NULL && (plain = support_plain_host(asset_of(r))) != 0)
 		return (diagnose(d, CAUSE_UNSUPPORTED, 0, "The consumer's server " STR_FMT " does not support %s.",
 		    STR_ARG(node_of(r->cluster, plain)->name), setting));
-	/* Its first leader chooses the start only from a current copy of the stream. */
+	/* A new consumer's leader chooses the start sequence only once its copy of the stream is
+	 * current, so a problem of the stream may be the cause. */
 	if (replica_lacks_start(r) && c->stream->replica != NULL && diagnose_stream(c->stream, true, d))
 		return (true);
 	return (r->duty != DUTY_LEAD && explain_standby(r, d));

@@ -1,11 +1,14 @@
 /*
- * A leader that gives up the lead in good order answers every request that was sent to it.
+ * Makes the leader of a stream or consumer step down in stages, so that it answers every request
+ * that was sent to it.
  *
- *	WITHDRAWING	Clients no longer find its subscriptions, and get "no responders".  It serves the requests on their way.
+ *	WITHDRAWING	The leader withdraws its subscriptions, so new requests get "no responders".
+ *			It still serves those already on their way.
  *	DRAINING	It proposes nothing more, and answers the proposals in flight.
- *	OFFERED		natsd-raft hands the lead over.  If it loses that command, the leader serves again.
+ *	OFFERED		natsd-raft has been told to transfer the leadership.
  *
- * Each stage ends after a second at the latest.  The last one is ended by natsd-raft, so its own limit is longer.
+ * The first two stages last at most a second each.  If the transfer has not happened after two more
+ * seconds, as when natsd-raft has lost the command, the leader serves again.
  */
 #include "config.h"
 

@@ -158,7 +158,9 @@ add_to_batch(struct replica *r, const struct op_message *m, struct str item)
 		reject_batch(r);
 	if (log->batch.count == 0 && m->batch_seq > 1 &&
 	    m->number - log->failed < stream_last_seq(r->stream->stored))
-		return; /* the rest of a batch that a snapshot covers */
+		/* Skip the item: its batch began before a snapshot, and the stream already has the
+		 * batch's messages. */
+		return;
 	if (log->batch.count++ == 0)
 		log->batch.start = r->group.applied;
 	log->batch.id = id;

@@ -1,6 +1,8 @@
 /*
- * The leader of a replicated stream.  It decides on the applied state, so a message whose checks read
- * something that proposals in flight may change waits for them.  All others are pipelined.
+ * Turns a replicated stream's changes into Raft proposals, on its leader.
+ *
+ * A publish is checked against the stream as applied so far.  If proposals in flight could change
+ * the outcome of its checks, it waits until they are applied.  All other publishes are pipelined.
  */
 #include "config.h"
 
@@ -14,8 +16,11 @@
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
 
-#define STORED_OVERHEAD 16u /* by which a stored message may exceed its item */
-#define SINGLE_SKIPS_MAX 100000u /* a longer gap is a range, whatever the feature flag says */
+/* Most bytes by which a stored message may be larger than its Raft proposal. */
+#define STORED_OVERHEAD 16u
+/* A longer gap in the sequences is logged as one range, not as an item per sequence, even if
+ * js_raft_delete_range is off. */
+#define SINGLE_SKIPS_MAX 100000u
 
 enum { KEY_SUBJECT, KEY_ID };
 
@@ -29,7 +34,8 @@ last_seq(const struct js_stream *s)
 
 /* ---- what is in flight ---- */
 
-/* The last proposal that the store shows.  The items of a batch are confirmed one by one, but stored with its last. */
+/* The number of the last proposal whose effect is in the store.  The messages of an atomic batch
+ * are committed one by one, but stored only when the last one is. */
 static uint64_t
 last_stored(const struct replica *r)
 {
@@ -44,14 +50,18 @@ key_of(unsigned kind, struct str text)
 	return (keyed_hash(text) + kind);
 }
 
-/* An expiry asks while its own note is in flight, which is too late to begin. */
+/* Whether the subjects and ids of unapplied proposals are recorded in log.touched.  That normally
+ * begins with the first lookup.  A stream with subject delete markers always records them: its
+ * expiry looks up subjects while its own proposal is still pending, and an unrecorded proposal
+ * counts as touching every subject. */
 static bool
 is_tracking(const struct replica *r)
 {
 	return (r->log.tracking || r->stream->config->subject_delete_marker_ttl > 0);
 }
 
-/* The table holds the number of the last proposal with that key. */
+/* Notes that the latest proposal concerns this subject or message id, so that the check of a later
+ * publish can tell whether such a message is proposed but not stored yet. */
 static void
 touch(struct replica *r, unsigned kind, struct str text)
 {
@@ -83,7 +93,9 @@ stream_log_forget_applied(struct replica *r)
 	}
 }
 
-/* Most streams never ask, and do not pay for the table. */
+/* Whether a proposal that is not applied yet may involve this subject or message id.  Most streams
+ * never need to know, so proposals are normally tracked only from the first call on.  The result is
+ * true until all untracked ones are applied. */
 static bool
 is_touched(struct replica *r, unsigned kind, struct str text)
 {
@@ -107,7 +119,9 @@ bytes_in_flight(const struct replica *r)
 	return (fifo_size(&r->group.pending) + fifo_size(&r->log.batch.items) + (r->group.proposed - last_stored(r)) * STORED_OVERHEAD);
 }
 
-/* Near a limit that refuses messages, only the applied state tells whether one more fits. */
+/* Whether `m`, together with the proposals that are not stored yet, might exceed an account limit
+ * or a limit of a discard-new stream.  If so, whether it fits is known only once those proposals
+ * are applied. */
 static bool
 is_near_limit(const struct js_stream *s, const struct store_message *m)
 {
@@ -150,7 +164,9 @@ defers(struct publish *p)
 
 	if (!stream_is_replicated(p->stream))
 		return (false);
-	/* A busy stream may lack room all the time, and parking would stop its markers and backups. */
+	/* If only the ADMIT_BULK limit on proposals in flight is reached, defer just this publish.
+	 * A busy stream may be at that limit all the time, and pausing the whole stream, as below,
+	 * would stop its delete markers and backups. */
 	if (group_admit(g, ADMIT_MESSAGE) != WAIT_PEER && (group_is_drained(g) || !depends_on_flight(p)))
 		return (p->origin != FROM_SERVER && group_admit(g, ADMIT_BULK) != RESULT_OK);
 	p->stream->replica->awaits_log = true;
@@ -168,10 +184,12 @@ propose_item(struct replica *r, const struct op_message *m)
 
 	op_message_encode(&out, m);
 	if (a != NULL && a->applied_consumers == 0 && !r->stream->config->allow_direct && !r->stream->config->mirror_direct)
-		r->group.awaited--; /* no client reads from a follower */
+		/* Followers do not need this item urgently, since no client reads from them. */
+		r->group.awaited--;
 }
 
-/* Uses up the sequences below `end`, as a mirror does. */
+/* Proposes to skip the unused sequences below `end`, as a mirror must where its origin has a
+ * gap. */
 static void
 propose_gap(struct replica *r, uint64_t end)
 {
@@ -298,7 +316,8 @@ stream_log_prepare_lead(struct replica *r)
 	return (store_tried(RESULT_OK));
 }
 
-/* What the stream held before it had a log reaches the other members by a snapshot in the log. */
+/* Called when this replica begins to lead its stream.  If the stream holds data from before it had
+ * a Raft log, proposes a snapshot, so that the other members get that data too. */
 void
 stream_log_lead(struct replica *r)
 {
@@ -317,7 +336,8 @@ stream_log_lead(struct replica *r)
 
 /* ---- the table; a copy without peers has a closed group ---- */
 
-/* Other members may serve consumers that this server has not heard of. */
+/* Whether this server's list of the stream's consumers may lag behind the meta log, so that other
+ * members may serve consumers unknown here. */
 static bool
 is_behind_meta(const struct replica *r)
 {

@@ -1,23 +1,25 @@
 /*
- * A note is natsd's own item in a stream's Raft log.  It fixes for all members what nats-server
- * leaves to each replica, chiefly when a new configuration takes effect and when messages expire.
- * All natsd members thereby remove the same messages, and one that is behind or cut off removes
- * none.
+ * A note is a JSON object that a natsd leader adds to a stream's Raft log.  It decides for all
+ * members what nats-server leaves to each replica, chiefly when a new configuration takes effect
+ * and when messages expire.  All natsd members thereby remove the same messages, and one that is
+ * behind or cut off removes none.
  *
- * In the log a note is the member "natsd" of an empty OP_DELETE_RANGE, and in a snapshot the identity of a
- * source without a valid name.  Other servers pass over both.
+ * Notes are placed where nats-server ignores them: in the log, under the key "natsd" of an empty
+ * OP_DELETE_RANGE; in a snapshot, in the identity field of a dummy stream source with an invalid
+ * name.  A note's keys:
  *
- *	last_seq	the stream's last sequence then; a store beyond it has applied the note
+ *	last_seq	the stream's last sequence; a store beyond it has applied the note
  *	config		the configuration; meta_index is the meta log entry that assigned it
  *	term		in a snapshot: the Raft term of the leader that writes notes
  *	time		messages that are due by this time expire
  *	annex		the last message's time and id, and the positions of sources
  *	letters		in a snapshot: receipts, which record the stored dead letters (letters.h)
  *	forget		a sender of dead letters whose receipts are dropped
- *	mirrored	a mirror has caught up with its origin, here or before
+ *	mirrored	a mirror has caught up with its origin by this point of the log
  *
- * A natsd leader begins its term with a note.  Under any other leader a replica takes its configuration
- * from the meta log, and expires by its own clock while it is current with both logs.
+ * A natsd leader begins its term with a note.  Under any other leader a replica takes its
+ * configuration from the meta log, and expires messages by its own clock while it is up to date
+ * with the meta log and the stream's log.
  */
 #include "config.h"
 
@@ -151,9 +153,13 @@ note_config(struct replica *r, bool begins_term)
 	stream_config_free(config);
 }
 
-/* On the leader, proposes a log item (a note) that tells all members to expire old messages, how
- * far the sources have been read, or that a mirror has caught up.  It is safe to skip an expiry
- * here: applying a note, such as a new leader's first, sets the expiry timer again. */
+/*
+ * On the leader, proposes a Raft log item that tells all members one of three things: to expire old
+ * messages, how far the sources have been read, or that a mirror has caught up.
+ *
+ * No expiry is proposed while an earlier one is in flight, or on a follower.  That loses nothing,
+ * since the expiry timer is set again when the earlier item, or a new leader's first, is applied.
+ */
 enum result
 note_propose(struct js_stream *s, enum log_note note)
 {

@@ -1,8 +1,10 @@
 /*
- * sync - the one procedure that makes a copy of a stream equal to its leader's, as a pure function of stage and event.
+ * sync - the state machine that makes a copy of a stream equal to its leader's.  The next stage
+ * depends only on the current stage and an event; docs/internals/replication.md has the diagram.
  *
- * Each cause enters it at another stage.  docs/internals/replication.md draws it.  The work of the stages is done in
- * refetch.c (CUT, DISCARD), catchup_receive.c (TRIM, FETCH) and reconcile.c (the others), which report it with replica_sync().
+ * The first stage depends on what is wrong with the copy.  The work of the stages is done in
+ * refetch.c (CUT, DISCARD), catchup_receive.c (TRIM, FETCH) and reconcile.c (the others), which
+ * report events with replica_sync().
  */
 #ifndef NATSD_JS_REPLICA_SYNC_H
 #define NATSD_JS_REPLICA_SYNC_H
@@ -31,8 +33,9 @@ enum sync_stage {
 	/* The disk is full, and the copy asks which messages the leader has removed, to make room.
 	 * Its contents are still exactly the result of the log entries that it has applied. */
 	SYNC_FULL,
-	/* The disk is full and the copy asks what the leader has removed, as in SYNC_FULL, but its
-	 * contents may differ from the result of the log entries that it has applied. */
+	/* The disk is full, and the copy asks which messages the leader has removed, to make room.
+	 * The copy may be out of step with the log entries that it has applied; if it is known to
+	 * be in step, the stage is SYNC_FULL. */
 	SYNC_ROOM_GAPS,
 	/* To make room, the copy applies the leader's removals ahead of its log. */
 	SYNC_ROOM_REMOVE,
@@ -61,7 +64,9 @@ enum sync_event {
 };
 
 enum candidacy {
-	CANDIDACY_NONE, /* the copy may be elected only to replicate its log to the others */
+	/* The copy must not serve clients as leader.  It may win an election only to pass its Raft
+	 * log on to the other members. */
+	CANDIDACY_NONE,
 	/* The copy may serve as the leader only after no other member has been elected for a
 	 * while. */
 	CANDIDACY_LAST_RESORT,

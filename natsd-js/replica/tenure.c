@@ -1,6 +1,6 @@
 /*
- * A copy of a stream leaves service when it has no assignment, or its contents contradict its
- * leader's.  ../cluster/orphans.c decides what becomes of it.
+ * Takes this server's copy of a stream out of service when it has no assignment, or its contents
+ * contradict the leader's.  ../cluster/orphans.c then decides what becomes of the copy.
  */
 #include "config.h"
 
