@@ -19,7 +19,8 @@ struct discarded {
 
 static bool process_ends;
 
-/* glibc sorts freed chunks in later allocations, 10,000 in each.  This makes the slice that freed them pay. */
+/* Makes glibc sort freed chunks into its bins now, in the slice that freed them.  Otherwise later
+ * calls of malloc would sort them, up to 10,000 each, and delay unrelated work. */
 static void
 sort_freed(void)
 {

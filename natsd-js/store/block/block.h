@@ -90,7 +90,8 @@ struct block {
 	struct extent *extents;
 	uint32_t extent_count, extent_room;
 
-	/* Which messages live, and where. */
+	/* The following members tell which of the block's messages are removed, and at which
+	 * offsets the messages lie. */
 	enum block_detail detail;
 	uint32_t dead_words;
 	uint64_t *dead;	     /* bitmap of removed messages, by seq - first; NULL: none */
@@ -108,7 +109,8 @@ struct block {
 	 */
 	bool searched;
 	uint32_t contents_at;	   /* file offset of the table of contents; 0: there is none */
-	struct contents *contents; /* NULL: not read yet */
+	/* The block's table of contents; NULL: not read from the file yet. */
+	struct contents *contents;
 	enum block_hashes hashed;
 	uint32_t hashes_room;
 	uint64_t *hashes;      /* the hash of each message's subject, by subject_tag() */
@@ -220,30 +222,40 @@ struct spares {
 	struct buf list[STORE_SPARES];
 	unsigned count;
 	size_t bytes;
-	bool used; /* a spare buffer was used since looked_at */
+	/* A spare buffer was used since the last periodic check; if not, the next check frees them
+	 * all. */
+	bool used;
 	struct mono looked_at;
 };
 
-struct read_retry { /* the pass over the streams with unreadable blocks */
+/* State of the background pass that tries again to read the streams' unreadable blocks. */
+struct read_retry {
 	bool wanted;
-	struct mono at; /* when the next pass begins */
-	uint64_t uid;	/* the stream at which the running pass continues; 0: none runs */
+	struct mono at; /* when the next pass over the unreadable blocks begins */
+	/* The uid of the stream at which the retrying of unreadable blocks continues; 0: no retry
+	 * is in progress. */
+	uint64_t uid;
 };
 
 struct block_cache { /* block state that all streams of one struct store share */
 	uint64_t tail_bytes; /* the write cache: bytes that checkpoints have yet to write */
 	struct spares spares;
-	size_t hashes_bytes; /* memory for the subject hashes of blocks not in `searched` */
+	/* Bytes of the subject hashes that blocks hold in memory, not counting the recently
+	 * searched blocks in the list `searched`. */
+	size_t hashes_bytes;
 	TAILQ_HEAD(, block) searched; /* blocks with cached hashes, last searched first */
 	/* Blocks whose tables were loaded since the last check of the tables' memory budget. */
 	unsigned table_loads;
-	uint64_t deadlines;	      /* entries in the `deadlines` heaps of all blocks */
-	struct block_reads *reads; /* Only read.c knows the open files and the bytes read last. */
+	/* Number of message TTL expiry times that all blocks hold in memory. */
+	uint64_t deadlines;
+	/* Cache of open block files and of the bytes read last; private to read.c. */
+	struct block_reads *reads;
 	struct contents_page pages[4];
 	struct read_retry retry;
 
 	struct larges *larges; /* the sync thread's state for writing large records */
-	struct large *large_first, *large_last; /* queue of large records being written */
+	/* Queue of the messages being written straight to block files (large.h). */
+	struct large *large_first, *large_last;
 	/* Bytes queued for writing straight to block files; and how many of them are runs of
 	 * ordinary messages, as opposed to single large ones. */
 	uint64_t large_bytes, bundled_bytes;
@@ -251,10 +263,13 @@ struct block_cache { /* block state that all streams of one struct store share *
 	 * first thread's store. */
 	_Atomic uint64_t all_large_bytes;
 	uint64_t large_bytes_since_cut; /* bytes of all large records since the last checkpoint began */
-	/* The number of the commit to which the count awaited_streams applies. */
+	/* Only a few streams per commit may write batches straight to their block files while a
+	 * publisher awaits an acknowledgement.  This is the number of the commit for which
+	 * awaited_streams counts them. */
 	uint64_t awaited_ticket;
-	/* How many streams with a waiting publisher write runs of messages straight to their block
-	 * files in one commit.  It is limited, since each adds a sync. */
+	/* Number of streams that, in one commit, write batches of messages straight to their block
+	 * files while a publisher awaits an acknowledgement.  It is limited, since each such stream
+	 * adds a sync to the commit. */
 	unsigned awaited_streams;
 	/*
 	 * Streams with much traffic write straight to their block files, which adds syncs to a
@@ -417,16 +432,19 @@ write_cache_count(struct store *store, int64_t bytes)
  */
 struct buf store_spare_take(struct store *, size_t least, size_t most);
 void store_spare_put(struct store *, struct buf *);
-/* store_spare_put_record - as store_spare_put, for a record's buffer; also pools small ones. */
+/* store_spare_put_record - gives a record's buffer to the store's pool for reuse, or frees it if
+ * the pool is full.  A small buffer is pooled only while the pool is less than half full. */
 void store_spare_put_record(struct store *, struct buf *);
 void store_spares_trim(struct store *, struct mono now);
 void store_spares_free(struct store *);
 /* block_room_write - makes room for n more bytes in the block's write buffer.  -1: no memory. */
 int block_room_write(struct block *, size_t n);
 /*
- * block_write_message - encodes the record at p, and copies its n bytes into the room that
- *	block_room_write has made.  Returns its record_place().
- * block_write_record - encodes the record into the block's `tail`.  -1: no memory.
+ * block_write_message - encodes the record into the n bytes at p, and appends them to the block's
+ * write buffer, in which block_room_write must have made room.  Returns the value that ties the
+ * record's checksum to its file and offset (record_place()).
+ *
+ * block_write_record - encodes the record straight into that buffer.  -1: no memory.
  */
 uint64_t block_write_message(struct block *, struct record *, uint8_t *p, size_t n);
 int block_write_record(struct block *, struct record *);
@@ -526,8 +544,12 @@ void store_check(const struct store *);
 /* Defined in unreadable.c. */
 /*
  * block_read_failed - records a failed read, so that the block is tried again.
- * store_want_retry - asks for a round of retries even if no block is unreadable.
- * store_retry_reads - call it in each turn.  true: a round has ended, at most once a second.
+ *
+ * store_retry_reads - tries again to read the store's unreadable blocks, one slice per call; call
+ * it in each turn.  Returns true when it has been through all streams, at most once a second.
+ *
+ * store_want_retry - makes store_retry_reads() go through the streams even if no block is
+ * unreadable.
  */
 void block_read_failed(struct block *, const struct err *);
 void store_want_retry(struct store *);

@@ -1,5 +1,6 @@
 /*
- * The owner's side of blocks_job.h.
+ * Prepares the writes to a stream's block files for the checkpoint thread, and applies their
+ * results.  Runs on the store's own thread.
  */
 #include "config.h"
 
@@ -10,14 +11,18 @@
 #include "natsd-js/store/block/blocks_job.h"
 #include "natsd-js/store/block/large.h"
 
-#define DIRECT_BYTES (256u << 10) /* less is not worth waiting for the device */
+/* Smallest write that bypasses the page cache; a smaller one is not worth waiting for the
+ * device. */
+#define DIRECT_BYTES (256u << 10)
 
 #define SHRINK_LEAST (64u << 10)
 #define SHRINK_MOST (256u << 10)
 
 /* ---- cutting ---- */
 
-/* The tail leaves out the large records.  An empty hole gives the second copy of the tombstones its own write. */
+/* Lists the ranges that the checkpoint skips when it writes the block's new bytes: the large
+ * records, which go straight to the file.  Removal records are stored twice; an empty range before
+ * the second copy puts that copy into a separate write.  -1: no memory. */
 static int
 cut_holes(const struct block *b, struct job_block *jb)
 {
@@ -34,12 +39,17 @@ cut_holes(const struct block *b, struct job_block *jb)
 		if (b->extents[i].at >= b->cut)
 			jb->holes[jb->hole_count++] = (struct job_hole){
 				.at = b->extents[i].at, .bytes = b->extents[i].bytes };
-	if (b->again > b->cut) /* behind all of them */
+	/* Records of removed messages are written twice; mark the start of the second copy
+	 * (b->again) with an empty hole.  It lies after the large records listed above, so `holes`
+	 * stays sorted by offset. */
+	if (b->again > b->cut)
 		jb->holes[jb->hole_count++] = (struct job_hole){ .at = b->again };
 	return (0);
 }
 
-/* A large record does not show that its commit is durable, so another record has to follow it. */
+/* Whether the block ends with a new record that was written straight to its file (large.h).  Such a
+ * record is written before its commit, so its presence does not prove that the commit is durable.
+ * The checkpoint has to append a mark that says so. */
 static bool
 ends_large(const struct block *b)
 {
@@ -48,8 +58,8 @@ ends_large(const struct block *b)
 	return (last != NULL && last->at >= b->cut && last->at + last->bytes == b->len);
 }
 
-/* A buffer that grows has up to twice the room: this one does not grow any more.  One that is larger than
- * SHRINK_MOST will be used again. */
+/* Frees the spare capacity of a buffer that has stopped growing, which can be half of its size.  A
+ * buffer larger than SHRINK_MOST is left alone, since it will be reused. */
 static void
 shrink(struct buf *b)
 {
@@ -122,7 +132,9 @@ blocks_cut_gone(struct stream *s, struct blocks_job *j)
 		return (-1);
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++) {
 		if (s->blocks->gone[i].held)
-			continue; /* the state says it, the file stays as long as a snapshot needs it */
+			/* The state file records the block as removed, but its file stays while a
+			 * snapshot needs it. */
+			continue;
 		j->gone[j->gone_count] = s->blocks->gone[i];
 		j->gone[j->gone_count++].emptied &= !seqset_has(&s->blocks->replayed, s->blocks->gone[i].number);
 		store_handles_drop(s->store, s->uid, s->blocks->gone[i].number);
@@ -187,7 +199,8 @@ block_cache_cut(struct store *store)
 
 /* ---- landing ---- */
 
-/* The next batch of the state file says where the contents are. */
+/* Called when a checkpoint has appended a full block's table of contents to its file.  Marks the
+ * block as changed, so that the next checkpoint records the table's offset in the state file. */
 static void
 contents_landed(struct block *b, const struct job_block *jb)
 {
@@ -218,7 +231,8 @@ block_landed(struct stream *s, struct job_block *jb)
 			contents_landed(b, jb);
 		return;
 	}
-	/* A file that failed is never written again: what is in it and in memory moves. */
+	/* The write has failed, so this file is never written again.  Keep the unwritten bytes in
+	 * memory until the whole block is copied to a new file. */
 	if (b->ghost)
 		s->store->blocks->tail_bytes -= jb->bytes.len;
 	block_break(b);

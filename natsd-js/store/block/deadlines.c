@@ -51,7 +51,9 @@ block_deadlines_load(struct block *b, struct err *err)
 
 	if (result == RESULT_OK && d->at == NULL)
 		result = block_scan(b, deadline_record, b, &gaps, err);
-	/* A damaged message would never expire, and limits would remove a good one in its place. */
+	/* The scan has skipped damaged records, so mark their messages as lost.  With an unreadable
+	 * TTL they would never expire, and the stream's limits would remove intact messages
+	 * instead. */
 	if (result == RESULT_OK && gaps > 0)
 		result = block_verify(b, err);
 	for (; result == RESULT_OK && d->count > 0 && !block_is_live(b, d->at[0].number); popped++)

@@ -1,5 +1,6 @@
 /*
- * The list of a stream's blocks, as removals, truncations, rewrites and erasures change it.
+ * Maintains a stream's list of blocks: drops emptied blocks, truncates the list, swaps in rewritten
+ * blocks, and records which messages are to be erased from their files.
  */
 #include "config.h"
 
@@ -32,8 +33,11 @@ removed_add(struct stream *s, uint64_t first, uint64_t last)
 	seqset_add(&s->blocks->removed_fresh, first, last);
 }
 
-/* A commit passes for torn without the file of its payloads, until a later one calls it durable.  The commit of a
- * removal does that for the earlier ones, unless the journal is synced at intervals. */
+/* Whether crash recovery may still need this block's file, even if its messages are removed.  Some
+ * messages are written straight to the file instead of the journal.  If the file is missing,
+ * recovery takes their commit for incomplete, unless a later commit records it as durable.
+ * Normally the commit that removes the messages does so, and only writes still in progress matter.
+ * With sync_interval it may not, so every such write matters. */
 static bool
 proves_commit(const struct block *b)
 {
@@ -58,7 +62,8 @@ stream_forget_empty(struct stream *s)
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
 
-		/* One that is being filled takes the next message. */
+		/* Keep an empty block if it is still open for appends: the next message goes
+		 * there. */
 		if (b->live > 0 || !b->sealed)
 			s->blocks->list[kept++] = b;
 		else
@@ -98,7 +103,8 @@ stream_apply_advance(struct stream *s, uint64_t last)
 		return (0);
 	if (blocks_reserve(s) != 0)
 		return (-1);
-	/* A small gap becomes part of the block that goes on behind it. */
+	/* A few skipped sequences are recorded as removed within the last block, which stays open
+	 * for appends.  A large gap closes the block. */
 	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || is_unfinished(known = block_need_removals_in_time(b))) {
 		block_seal(b);
 		removed_add(s, s->last_seq + 1, last);
@@ -135,7 +141,8 @@ blocks_truncate(struct stream *s, uint64_t last)
 
 /* ---- rewriting ---- */
 
-/* A message that lives in the block, and not in its copy, is lost.  true: there is one. */
+/* Reports and records as lost each live message of block `b` that is missing from its rewritten
+ * copy `to`.  Returns whether there was any. */
 static bool
 report_lost(struct block *b, const struct block *to)
 {
@@ -184,7 +191,8 @@ blocks_replace(struct stream *s, uint32_t at, uint32_t count, struct block *to)
 
 /* ---- erasing ---- */
 
-/* Writes the message's place behind the last erasure, and hides the message from snapshots. */
+/* Prepares to erase a message: puts its file position into the next free slot of `erasures`,
+ * without raising erasure_count, and hides the message from running snapshots.  Returns 0 or -1. */
 static int
 erasure_track(struct block *b, uint64_t seq, struct err *err)
 {
@@ -206,7 +214,8 @@ erasure_track(struct block *b, uint64_t seq, struct err *err)
 	return (0);
 }
 
-/* Ghosts may hold copies of the message. */
+/* Erases message `seq` from the blocks that were removed from the stream, but are kept because a
+ * running snapshot needs them. */
 static int
 erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
 {
@@ -222,7 +231,8 @@ erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
 		if (erasure_track(b, seq, err) != 0)
 			return (-1);
 		block_kill(b, number);
-		/* What waits for a file in memory will have none. */
+		/* Queue the erasure only if the message is in the file or being written to it.  The
+		 * block is removed, so its later bytes never reach the disk. */
 		s->blocks->erasure_count += s->blocks->erasures[s->blocks->erasure_count].at < b->cut;
 	}
 	return (0);

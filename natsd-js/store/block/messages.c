@@ -8,7 +8,8 @@
 
 #include "natsd-js/store/block/block.h"
 
-/* nats-server's record: 22 bytes of head, 8 of checksum, 4 for the length of headers. */
+/* The size of a message as nats-server counts it: subject, headers and payload, plus a 22-byte
+ * record header, an 8-byte checksum and, if there are headers, 4 bytes for their length. */
 uint64_t
 store_message_bytes(const struct store_message *m)
 {
@@ -87,7 +88,8 @@ stream_first_seq(const struct stream *s)
 	return (s->blocks->losses.outlook == LOSSES_AWAIT_REPAIR ? stream_first_held(s) : stream_first_live(s));
 }
 
-/* What cannot be read any more counts as lost from then on. */
+/* Reads a message that has not been removed.  If its record is damaged, reports that and marks the
+ * message as lost. */
 static enum result
 read_live(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
@@ -117,7 +119,8 @@ stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err 
 		result = read_live(b, seq, &r, err);
 	if (result == RESULT_NONE && stream_lost_among(s, FILTERS_ALL, seq, seq, err) != 0)
 		return (RESULT_DAMAGED);
-	if (result == RESULT_OK && s->blocks->losses.seqs.size > 0) /* an operator may have put the file back */
+	/* A message recorded as lost is readable again if an operator has restored its file. */
+	if (result == RESULT_OK && s->blocks->losses.seqs.size > 0)
 		losses_forget(s, seq, seq);
 	if (result == RESULT_OK)
 		*m = (struct store_message){ .seq = r.seq, .time = r.time,

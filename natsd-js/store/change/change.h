@@ -15,7 +15,7 @@ struct stream_removal {
 	struct stream *stream;
 	struct purge *purge;   /* an unfinished purge by subject */
 	struct over *over;     /* subjects that are still above their limit */
-	struct expiry *expiry; /* an unfinished stream_expire */
+	struct expiry *expiry; /* progress of an unfinished stream_expire(); NULL: none */
 
 	/* Work steps that one call of the stream's removal callback may take. */
 	uint32_t callback_steps;
@@ -37,7 +37,10 @@ struct stream_removal {
 	 * first.
 	 */
 	struct seqset refused[EXPIRE_PERIODS];
-	int64_t refused_at; /* when the current period of remembering refused expiries began */
+	/* Expired messages that the caller of stream_expire() has refused to remove are remembered
+	 * in one set per period of time.  This is when the current period, that of refused[0],
+	 * began. */
+	int64_t refused_at;
 };
 
 struct store_expiry {
@@ -71,16 +74,19 @@ uint64_t removal_part(const struct stream *);
  * end of the slice; fewer if they are large. */
 uint64_t removal_part_at(struct stream *, uint64_t seq);
 /*
- * removal_part_end - where the next part of a removal of first..last ends; `first` is the oldest
- *	message.
- * removal_is_unread - whether the range is whole blocks with most of the stream's messages.  They
- *	are then dropped unread, and the remaining subjects are counted anew.
+ * removal_part_end - a large removal is done in parts; returns the sequence at which the next part
+ * of first..last ends.  `first` is the oldest message.
+ *
+ * removal_is_unread - whether the range consists of whole blocks that hold most of the stream's
+ * messages.  Those blocks are then dropped without being read, and the per-subject counts are
+ * rebuilt from the remaining messages.
  */
 uint64_t removal_part_end(const struct stream *, uint64_t first, uint64_t last);
 bool removal_is_unread(const struct stream *, uint64_t first, uint64_t last);
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
 
-/* purge.c, limits.c: drop what an unfinished bulk removal remembers */
+/* These free the state of an unfinished removal: purge_forget that of a purge by subject,
+ * over_forget that of trimming subjects to max_msgs_per_subject. */
 void purge_forget(struct stream *);
 void over_forget(struct stream *);
 
@@ -96,6 +102,7 @@ stream_age_deadline(const struct stream *s, int64_t time)
 void stream_expires(struct stream *, int64_t when);
 void expiry_resume(struct stream *); /* sets the expiry timer of a stream whose restore has ended */
 void stream_removal_free(struct stream *);
-void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
+/* Discards the progress of an unfinished stream_expire(), so that its next call starts over. */
+void expiry_forget(struct stream *);
 
 #endif

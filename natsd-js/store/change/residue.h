@@ -12,8 +12,12 @@
 #include "natsd-js/store/core/stream.h"
 
 struct residue {
-	struct seqset seqs;	/* messages with bytes in outdated records of the state file */
-	bool of_any;		/* outdated state file records may have bytes of any message */
+	/* Sequences of the messages of which parts, such as the subject, may remain in superseded
+	 * records of the state file. */
+	struct seqset seqs;
+	/* Outdated records in the state file may hold bytes of any message, not only of those in
+	 * `seqs`. */
+	bool of_any;
 	/* Once the requested overwrites of the journal are done, the journal holds no bytes of the
 	 * messages up to this sequence. */
 	uint64_t wiped;
@@ -22,15 +26,22 @@ struct residue {
 };
 
 /*
- * residue_add - a state file record with bytes of message `seq` has become outdated.  `seq` may be
- *	STORE_QUOTES_NONE or STORE_QUOTES_ANY.
- * residue_add_small - the same for the record of a key and value.
- * residue_journal - the journal may get bytes of this message, and of later ones.
- * residue_journal_small - the journal gets this key and value.
- * residue_erase - the message is erased.  Has the state file rewritten if it has bytes of the
- *	message, now or before the next checkpoint.
- * residue_cut - a checkpoint takes the stream's changes.  `whole`: it rewrites the state file.
- *	`erases`: it overwrites messages.  Returns true if the journal must be wiped afterwards.
+ * These functions track where copies of a message's bytes may remain, so that erasing it destroys
+ * them too.
+ *
+ * residue_add - notes that an outdated record in the state file has bytes of message `seq`.
+ * STORE_QUOTES_NONE stands for no message, STORE_QUOTES_ANY for any.
+ *
+ * residue_journal - notes that the journal may get bytes of message `seq` and of later ones.
+ *
+ * residue_add_small, residue_journal_small - variants of these two for a key-value record, which
+ * may contain bytes of a message.
+ *
+ * residue_erase - notes that the message is erased.  The state file will be rewritten if it has
+ * bytes of the message, now or before the next checkpoint.
+ *
+ * residue_cut - call when a checkpoint takes the stream's changes.  `whole`: it rewrites the state
+ * file.  `erases`: it overwrites messages.  Returns true if the journal must be wiped afterwards.
  */
 void residue_add(struct stream *, uint64_t seq);
 void residue_add_small(struct stream *, struct str key, struct str value);

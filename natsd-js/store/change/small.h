@@ -16,8 +16,8 @@ struct small {
 	struct small *next;    /* links outdated entries that a checkpoint may still be reading */
 	uint32_t place;	       /* index in smalls.list */
 	/*
-	 * The value of smalls.holds, which counts the checkpoints that have read the entries, when
-	 * this entry was created.  If the two are still equal, no checkpoint can be reading this
+	 * How many checkpoints had begun to read the stream's keys and values (smalls.holds) when
+	 * this entry was created.  If none has begun since, no checkpoint can be reading this
 	 * entry.
 	 */
 	uint32_t born;
@@ -28,7 +28,8 @@ struct small {
 struct small_batch {
 	struct small **list;
 	uint32_t live, count; /* the entries from index `live` on are deleted keys */
-	size_t bytes;	      /* total size of their encoded records */
+	/* Total size of the entries when encoded as records of the state file. */
+	size_t bytes;
 };
 
 struct smalls {
@@ -42,7 +43,8 @@ struct smalls {
 	/* Encoded sizes: of all live entries; of the changed and the deleted ones. */
 	size_t live_bytes, changed_bytes;
 	struct small_hold *hold;	  /* set while a checkpoint reads the entries */
-	uint32_t holds; /* how many times a checkpoint has frozen the entries to read them */
+	/* How many times a checkpoint has begun to read the stream's key-value entries. */
+	uint32_t holds;
 	struct residue residue;
 };
 

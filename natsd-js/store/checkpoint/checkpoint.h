@@ -1,5 +1,6 @@
 /*
- * checkpoint - from the journal to the files of the streams: blocks, state files and the catalogue.
+ * checkpoint - writes the changes that only the journal holds to the streams' blocks and state
+ * files, and to the catalogue, the file that lists the streams.
  */
 #ifndef NATSD_JS_STORE_CHECKPOINT_CHECKPOINT_H
 #define NATSD_JS_STORE_CHECKPOINT_CHECKPOINT_H
@@ -13,8 +14,11 @@
 /* What a checkpoint does with the journal records of streams whose files cannot be written. */
 enum stuck_records {
 	STUCK_RECORDS_NONE,
-	STUCK_RECORDS_HELD,   /* they stay, so the journal's space is not released */
-	STUCK_RECORDS_COPIED, /* they are copied to natsd/kept/ */
+	/* The records of unwritable streams stay in the journal, so its space is not released. */
+	STUCK_RECORDS_HELD,
+	/* The journal records of streams whose files cannot be written are copied to natsd/kept/,
+	 * so that the journal can release their space. */
+	STUCK_RECORDS_COPIED,
 };
 
 /* One struct store's encoded entries for the catalogue, the file that lists all streams. */
@@ -24,12 +28,12 @@ struct catalogue_part {
 };
 
 struct checkpoint {
-	/* This store's entries as they are in the catalogue file; guarded by store_shared.lock. */
+	/* This store's entries as last written to the catalogue; guarded by store_shared.lock. */
 	struct catalogue_part catalogue;
 	struct errands *errands;
 	struct job_place place;
 
-	/* The running checkpoint; its phase is in struct store. */
+	/* The running or latest checkpoint; its phase is in struct store. */
 	struct mono begun_at;
 	/*
 	 * The last commit that the running checkpoint includes, in two numberings: `ticket` counts
@@ -50,8 +54,9 @@ struct checkpoint {
 	/* a failure to write the list of streams was logged, and no success since */
 	bool catalogue_failing;
 	uint64_t cuts;		   /* number of the last checkpoint that succeeded */
-	/* A wipe overwrites the journal to destroy erased messages.  `wipe` numbers the last one
-	 * requested; until it is done, only `cuts_wiped` checkpoints are reported as complete. */
+	/* A checkpoint that erases messages is complete only once their copies in the journal are
+	 * overwritten.  `wipe` is the number of the last overwrite requested.  Until that ends,
+	 * `cuts_wiped` is reported as the number of the last complete checkpoint. */
 	uint64_t wipe, cuts_wiped;
 
 	/* These decide when the next checkpoint begins. */
@@ -74,10 +79,12 @@ struct checkpoint {
 /* Describes a damaged or incomplete write at the end of a stream's state file, found while the
  * store opens. */
 struct dropped_batch {
-	/* The last commit in the damaged write to the state file; 0: there was no such write, or
-	 * the journal has replaced it. */
+	/* The last commit that the damaged write to the state file covered.  0: no write was
+	 * damaged, or its changes were recovered from the journal. */
 	uint64_t commit;
-	uint64_t last_seq; /* the stream's last sequence according to that write; 0: unreadable */
+	/* The stream's last sequence as recorded in the damaged write to its state file; 0:
+	 * unreadable. */
+	uint64_t last_seq;
 };
 
 struct stream_files {
@@ -93,7 +100,9 @@ struct stream_files {
 	uint32_t pattern_version;
 
 	/* Copied from the stream's catalogue entry when the store opened. */
-	char *said; /* the stream's subjects; NULL: none */
+	/* The stream's subjects as the catalogue file listed them; NULL: none.  They are written to
+	 * it again if the stream's own files cannot be read. */
+	char *said;
 	uint32_t said_len;
 	int64_t used; /* the time of the last message */
 };
@@ -148,11 +157,13 @@ void cut_set_commit(struct store *);
 
 /* Defined in cut_store.c. */
 /*
- * cut_store - queues the checkpoint's final work, which concerns the whole store, if any is needed.
+ * cut_store - queues the checkpoint's last job, which writes the list of streams and the committed
+ * outbox position.  Does nothing if neither needs writing.
  */
 void cut_store(struct store *);
 
-/* reserve_job.c, probe.c: these return work for the checkpoint thread, or NULL if there is none. */
+/* reserve_errand - returns work for the checkpoint thread that moves data from the reserve to the
+ * files where it belongs, or NULL if none can start now. */
 struct errand *reserve_errand(struct store *, struct mono now);
 /*
  * probes_errand - trial writes for unwritable streams; with `all`, even if their retry is not due.
@@ -161,13 +172,16 @@ struct errand *probes_errand(struct store *, struct mono now, bool all);
 void stream_failed(struct stream *, const struct err *, struct mono now);
 
 /* Defined in state_file.c. */
+/* state_follow_pattern - if the wildcard pattern that covers the stream's subjects has changed,
+ * notes that a secure erase must rewrite the state file: the old pattern in it may be a message's
+ * subject.  Call it before state_encode. */
+void state_follow_pattern(struct stream *);
 /*
  * state_encode - appends this checkpoint's records for the state file to the job.  -1: no memory.
  * state_set_commit - puts the commit number into those records.
  * state_fill - on the checkpoint thread: encodes the keys and values, for which state_encode left
  *	gaps.
  */
-void state_follow_pattern(struct stream *); /* call it before state_encode */
 int state_encode(struct stream *, struct stream_job *);
 void state_set_commit(struct stream_job *, uint64_t commit);
 enum result state_fill(struct stream_job *);
@@ -200,8 +214,8 @@ int catalogue_encode(const struct store *, struct catalogue_part *);
 int catalogue_begin(struct store_shared *);
 int catalogue_write(struct store *, struct catalogue_part *, struct err *);
 
-/* catalogue_remember - copies the entry's subjects and time to the stream, for use while the
- * stream's files are unread.  -1: no memory. */
+/* catalogue_remember - copies a stream's subjects and the time of its last message from its
+ * catalogue entry, for use while the stream's own files are unread.  -1: no memory. */
 int catalogue_remember(struct stream *, const struct catalogue_entry *);
 void catalogue_forget(struct stream *);
 

@@ -72,11 +72,13 @@ store_replace_broken_blocks(struct store *store)
 }
 
 /*
- * Returns the commit number up to which the stream's state file will claim to be complete;
- * UINT64_MAX stands for the checkpoint's last commit.  A stream without new journal records keeps
- * its old number.  So if recovery finds a damaged write with a higher number, but no journal
- * records for it, data is lost.  A stream that is being restored bypasses the journal, and always
- * gets the new number.
+ * Returns the commit number to record in the stream's state file, which then covers all changes up
+ * to that commit.  UINT64_MAX stands for the checkpoint's last commit.
+ *
+ * A stream without new journal records keeps its old number.  A higher number in a damaged write
+ * therefore tells recovery that the stream had changed, and that data is lost unless the journal
+ * still has those changes.  A stream that is being restored changes without journal records, so it
+ * always gets the new number.
  */
 static uint64_t
 cut_commit(const struct stream *s)
@@ -93,7 +95,8 @@ release(struct stream_job *j)
 	ids_job_free(&j->ids);
 }
 
-/* Returns the stream's job, or NULL with a reason. */
+/* Captures the stream's changes as a job for the checkpoint thread to write.  NULL: failed, see
+ * `err`. */
 static struct job *
 cut_stream(struct stream *s, struct err *err)
 {

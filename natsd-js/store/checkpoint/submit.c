@@ -1,5 +1,6 @@
 /*
- * Submitting a commit, and what follows when it is done.
+ * Submits the store's commits to the journal, and handles their completion, including failed writes
+ * of large messages.
  */
 #include "config.h"
 
@@ -91,8 +92,8 @@ larges_check_syncs(struct store *store)
 		}
 }
 
-/* A direct write to a block has failed, and the journal has taken the message instead.  The file is
- * never written again: the next checkpoint moves the block. */
+/* Handles a failed write of messages straight to a block file; they have gone into the journal
+ * instead.  That file is never written again: the next checkpoint moves the block to a new one. */
 static void
 large_failed(struct store *store, const struct large *l)
 {
@@ -104,9 +105,9 @@ large_failed(struct store *store, const struct large *l)
 	if (l->is_bundle && l->block != NULL && !l->block->broken)
 		store_report(store, false, "stream %016" PRIx64 ": a block is replaced: %s", s->uid, l->err.text);
 	/*
-	 * If the failed write was one large message, the stream refuses further messages.  If it
-	 * was a batch of small ones (is_bundle), the stream carries on, since each commit leaves
-	 * room in the journal for such batches.
+	 * A write straight to a block file has failed, so its messages go into the journal instead.
+	 * Each commit leaves room there for batches of small messages (is_bundle), so after such a
+	 * batch the stream carries on.  After a single large message, it refuses further messages.
 	 */
 	if (!l->is_bundle)
 		stream_fence(s, &l->err);
@@ -147,7 +148,8 @@ store_run(struct store *store)
 	return (journal_run(store->journal));
 }
 
-/* Whether the last submit is written and synced.  With sync_interval, the sync comes later. */
+/* Whether the last submitted commit is both written and synced.  With sync_interval a commit counts
+ * as done before it is synced, so the sync is checked separately. */
 static bool
 settled(struct store *store)
 {

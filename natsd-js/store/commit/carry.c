@@ -5,15 +5,17 @@
 
 #define ENTRY_HEAD 14u /* owner u64, type u16, payload str32 */
 
-/* A copy of the open commit in shared memory.  The process may die at any instruction, so `current`
- * is set only after the data that it selects is complete. */
+/* A copy of the open commit in shared memory, where it survives a crash of natsd-js.  The crash may
+ * come in the middle of an update, so an update fills the unused element of `ends` first, and
+ * switches `current` to it last. */
 struct carry {
 	struct store_mark base;
 	struct carry_end {
 		uint64_t bytes; /* used length of `entries` */
 		struct store_mark mark;
 	} ends[2];
-	/* 1 + the index of the entry of `ends` that is in force; 0: no records are copied */
+	/* ends[current - 1] gives the valid length of `entries`, the copied journal records; 0:
+	 * there are none */
 	_Atomic uint32_t current;
 	uint8_t entries[];
 };

@@ -1,5 +1,6 @@
 /*
- * Records on their way into the journal.
+ * Adds the records of stream changes to the journal's open commit, decides whether a change is
+ * admitted, and counts the changes that wait for a checkpoint.
  */
 #include "config.h"
 

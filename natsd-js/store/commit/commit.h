@@ -24,9 +24,9 @@ struct submit { /* a submitted commit that may still be in flight */
 struct store_commit {
 	struct submit submits[JOURNAL_STAGES]; /* indexed by journal_ticket() % JOURNAL_STAGES */
 	/*
-	 * Each commit stores a position in the outbox, which tells a restarted process what output
-	 * is covered by commits.  `mark` is that of the last submitted commit, mark_next that of
-	 * the next.
+	 * Each commit records how far the outbox was filled, so that after a crash the next process
+	 * knows which output belongs to committed changes.  `mark` is that position for the last
+	 * submitted commit, and mark_next for the next one.
 	 */
 	struct store_mark mark, mark_next;
 	/* The unsubmitted commit can be copied to shared memory, to survive a crash (carry.h).
@@ -35,18 +35,21 @@ struct store_commit {
 	size_t carried_bytes; /* bytes of the open commit already copied to shared memory */
 	/* Bytes of busy streams' messages that the open commit writes straight to block files. */
 	size_t bundle_bytes;
-	/* One stream has enough bytes for its block file to be worth a sync, so the commit should
-	 * be submitted. */
+	/* The open commit should be submitted now: it writes enough of one stream's messages
+	 * straight to a block file to be worth that file's sync. */
 	bool bundle_is_full;
 	bool mark_dirty; /* the outbox position is only in the journal; a checkpoint must save it */
-	/* store_has_room() has admitted work to the open commit, so changes need not wait for a
-	 * checkpoint until that commit is submitted */
+	/* store_has_room() has returned true since the last commit was submitted.  Its caller
+	 * relies on that, so until the next submit no change is made to wait for a checkpoint. */
 	bool room_promised;
 	bool sums_over; /* too many subject index entries are unwritten; changes have to wait */
 	/* Approximate memory of the removals and key-value changes since the last checkpoint. */
 	uint64_t loose_bytes;
-	uint64_t expiry_bytes; /* the part of loose_bytes that is for messages expired by TTL */
-	struct err failure;   /* what store_failure returns */
+	/* Approximate memory taken by the removals of messages whose TTL has expired since the last
+	 * checkpoint.  Also included in loose_bytes. */
+	uint64_t expiry_bytes;
+	/* Why the journal cannot commit; holds the text that store_failure() returns. */
+	struct err failure;
 	bool journal_failing; /* the journal was failing when store_watch_journal last ran */
 	unsigned journal_faults; /* journal_faults() when store_watch_journal last ran */
 	struct space space;
@@ -59,7 +62,9 @@ struct store_commit {
 	 * KEEP_NONE.
 	 */
 	uint64_t keep_ticket;
-	struct keep_totals totals; /* for the whole directory; used only in its first store */
+	/* Counts of the streams whose files cannot be written, and of the journal bytes saved for
+	 * them (keep.h).  All threads count in the first thread's store. */
+	struct keep_totals totals;
 };
 
 /* Defined in commit.c. */
@@ -72,8 +77,12 @@ void store_count_expiry(struct store *, size_t n);
 /* store_begin_delete - store_begin for the stream's deletion, which is allowed even if the stream
  * is offline or unwritable. */
 enum result store_begin_delete(struct stream *, struct err *);
-void commit_close(struct store *); /* call it just before the open commit is submitted */
-void commit_cut(struct store *);   /* resets the counts of changes when a checkpoint takes them */
+/* commit_close - completes the open commit just before it is submitted: adds the outbox position if
+ * that has changed, notes the commit's size, and resets the per-commit counters. */
+void commit_close(struct store *);
+/* commit_cut - resets the counts of changes made since the last checkpoint, when a new checkpoint
+ * captures those changes. */
+void commit_cut(struct store *);
 void store_watch_journal(struct store *); /* logs when the journal fails and recovers */
 
 /* store_is_dirty - whether the journal has changes of this store that no checkpoint has taken. */
@@ -109,8 +118,9 @@ enum result store_slice_step(struct store *, unsigned *steps, struct err *);
 #define MARK_BYTES 16u
 #define MARK_ROOM (JOURNAL_RECORD_HEAD + MARK_BYTES + 8u)
 void mark_put(struct store *);
-/* mark_saved - true: a checkpoint has taken the outbox position to write it.  false: the write
- * failed. */
+/* mark_saved - sets whether the outbox position that the store records (struct store_mark) counts
+ * as written to its file.  A checkpoint passes true when it begins, and false if its write fails,
+ * so that the next one writes the position again. */
 void mark_saved(struct store *, bool saved);
 void mark_replay(struct store *, const struct journal_entry *);
 int mark_write(const struct store *, struct store_mark, uint64_t commit, struct err *);

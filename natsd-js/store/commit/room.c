@@ -15,7 +15,9 @@
 
 /* Up to this many unwritten bytes, even a tiny write cache makes no writer wait. */
 #define BEHIND_LEAST (1u << 20)
-#define SLICE_REMOVALS_ROOM 64u /* removals of a slice that need no check for room in the commit */
+/* After this many removals in one slice, each further one first checks that the open commit has
+ * room. */
+#define SLICE_REMOVALS_ROOM 64u
 #define SLICE_REMOVALS_LEAST 8u /* removals that a slice makes even if its steps are used up */
 
 /* The bytes that wait for a checkpoint.  Payloads written straight to their blocks count too, since
@@ -34,9 +36,9 @@ commit_exceeds_reserved_space(const struct store *store, unsigned part)
 }
 
 /* Whether writers must wait for a checkpoint: the unwritten bytes exceed twice the write cache, or
- * the disk space reserved for them.  Nobody waits while checkpoints fail.  No checkpoint writes a
- * stuck stream (keep.h) either, so beside one only the bound on memory holds, and on a full disk,
- * which takes no new messages, not even that. */
+ * the disk space reserved for them.  Nobody waits while checkpoints fail.  If some stream's files
+ * cannot be written (keep.h), no checkpoint can clear its bytes.  Then only the write cache limit
+ * applies, and none on a full disk, which refuses new messages anyway. */
 static bool
 is_behind(const struct store *store)
 {

@@ -8,11 +8,16 @@
 #include "natsd-js/store/core/owner.h"
 
 /*
- * directory_new - allocates the shared state.  NULL: no memory.
- * directory_add_owner - adds one of the `count` per-thread stores; it is freed with the directory.
- * directory_open - opens the folders, takes the lock and checks the encryption keys.
- * directory_identify - sets the store's id from the catalogue file.  Without one, the journal gives
- *	it.
+ * A store's directory is served by one struct store per thread.
+ *
+ * directory_new - allocates the state that those stores share.  NULL: no memory.
+ *
+ * directory_add_owner - adds one of the `count` stores; it is freed with the shared state.
+ *
+ * directory_open - opens the folders, locks the directory and checks the encryption keys.
+ *
+ * directory_identify - gives all the stores the directory's id, as read from the catalogue file or
+ * the journal.
  */
 struct store_shared *directory_new(struct disk *below, const struct store_options *);
 int directory_add_owner(struct store_shared *, struct store *, const struct store_options *, unsigned count);

@@ -10,9 +10,14 @@
 
 #include "natsd-js/store/core/owner.h"
 
-/* store_coding_open - checks that all keys are there, once the store is locked and before anything changes.
- * keys_forget_old - ends a rotation.  false: some file still has an old key, lacks the current one, or cannot be
- *	read.  Takes the lock. */
+/*
+ * store_coding_open - checks that every encryption key that the store's files use was given.  Call
+ * it after locking the store and before changing any file.
+ *
+ * keys_forget_old - ends a key rotation by dropping the store's record of the old keys.  Takes
+ * store_shared.lock.  false: some file still uses an old key, is not encrypted yet, or cannot be
+ * read.
+ */
 int store_coding_open(struct store *, struct err *);
 bool keys_forget_old(struct store *);
 

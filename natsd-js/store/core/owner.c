@@ -260,9 +260,9 @@ store_has_tombstone(const struct store *store, uint64_t tombstone)
 }
 
 /*
- * Removes a tombstone, a number that stands for a deleted or moved stream.  Returns the number of
- * the checkpoint that makes this durable.  The slot is not zeroed, since searches stop at a 0.  Its
- * low bit is cleared instead; tombstones are odd, so the slot then matches none.
+ * Removes a tombstone, the odd number that records a stream's deletion or move.  Returns the number
+ * of the checkpoint that makes this durable.  The array entry is made even, so that it matches no
+ * tombstone; a 0 would end searches of the array early.
  */
 uint64_t
 store_remove_tombstone(struct store *store, uint64_t tombstone)

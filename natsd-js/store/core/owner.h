@@ -30,7 +30,9 @@ enum store_journal { /* types of the journal's records */
 	STORE_J_CUT,
 	STORE_J_ERASE,
 	STORE_J_LARGE,
-	STORE_J_FAILED, /* only earlier releases write it */
+	/* A large message could not be written, so its sequence is skipped.  Only earlier releases
+	 * write this record. */
+	STORE_J_FAILED,
 	STORE_J_SERIES,
 	STORE_J_RESTORE = 20,
 	STORE_J_SHOW,
@@ -54,7 +56,9 @@ enum store_format {
 
 #define STORE_KEYS 32u
 struct store_coding { /* the contents of the file `keys`: encryption, compression, format */
-	_Atomic uint32_t format; /* an enum store_format; after a failed write, the file's may be lower */
+	/* The store's enum store_format.  If writing the file `keys` has failed, that file may
+	 * still name an older format. */
+	_Atomic uint32_t format;
 	/* Ids of the keys that may have encrypted files.  The id 0 means that files may be
 	 * compressed. */
 	uint64_t ids[STORE_KEYS];
@@ -75,8 +79,8 @@ struct store_shared {
 	struct store *owners[STORE_OWNERS_MAX];
 	unsigned count;
 	struct disk *disk, *below; /* the disk with, and without, compression and encryption */
-	/* Contents for the file `keys` with which no release opens the store.  Used while data
-	 * written on a full disk lies in the file `overflow`; see keys_placeholder(). */
+	/* Contents for the file `keys` that every release rejects.  They replace the real contents
+	 * while the reserve holds data, so that the store cannot be opened without that data. */
 	uint8_t refusal[32];
 	struct coding_keys keys;
 	pthread_mutex_t lock; /* guards `coding`, and the files that checkpoint threads share */
@@ -98,7 +102,9 @@ enum checkpoint_phase {
  * belongs to that thread from when it is sent until it is taken back. */
 struct errand {
 	struct errand *next;
-	enum result (*run)(struct errand *); /* RESULT_OK, also after a failure, or RESULT_AGAIN */
+	/* Does the work.  Returns RESULT_OK once it has ended, even in failure, or RESULT_AGAIN if
+	 * it is unfinished. */
+	enum result (*run)(struct errand *);
 	/* Applies the result on the store's thread, and frees the errand.  The store is NULL if it
 	 * is closing. */
 	void (*end)(struct errand *, struct store *);
@@ -109,7 +115,9 @@ struct store {
 	unsigned number; /* index in shared->owners */
 	uint64_t faults; /* counts failed writes and reads of streams, and lost messages */
 	struct store_options options;
-	char *index_path;     /* path of the subject index; NULL in the first store */
+	/* Path of this thread's subject index: the configured path plus ".<number>".  NULL in store
+	 * 0, which uses the configured path itself. */
+	char *index_path;
 	struct doorbell bell; /* rung by the store's threads, if options.done gives no bell */
 	struct disk *disk;    /* compresses and encrypts files, on top of `below` */
 	/* The disk without compression and encryption.  Used for the lock file, and for the
@@ -126,13 +134,16 @@ struct store {
 	uint32_t stream_count;
 	struct stream *dirty; /* the streams with changes that only the journal has */
 	struct dead_stream *dead;
-	/* A circular list of numbers that stand for deleted or moved streams; 0: unused slot. */
+	/* A circular list of hashes, each recording that the cluster has deleted a stream or moved
+	 * it off a server, so that a leftover copy may be deleted; 0: unused slot. */
 	uint64_t tombstones[STORE_TOMBSTONES], tombstones_added;
 	bool catalogue_dirty;
 
-	/* Any layer may ask for a checkpoint, and see how far it is. */
+	/* How far the running checkpoint has got; CHECKPOINT_IDLE if none runs. */
 	enum checkpoint_phase phase;
-	uint64_t phases; /* counts the changes of `phase` */
+	/* Incremented whenever a checkpoint enters another phase, so that work which waits for room
+	 * is retried. */
+	uint64_t phases;
 	bool cut_wanted;
 	bool cut_failed; /* the running checkpoint, or else the last one, has failed */
 	uint64_t cuts_begun;
@@ -156,8 +167,13 @@ struct store {
 	struct recovery *recovery;
 };
 
-/* checkpoint_runs - whether a checkpoint, or other work for its thread, is under way.
- * checkpoint_writes - whether the thread has been handed that work. */
+/*
+ * checkpoint_runs - whether a checkpoint, or another job for the checkpoint thread, has begun and
+ * not yet ended.
+ *
+ * checkpoint_writes - whether that checkpoint or job has already been passed to the checkpoint
+ * thread.
+ */
 static inline bool
 checkpoint_runs(const struct store *store)
 {
@@ -171,12 +187,18 @@ checkpoint_writes(const struct store *store)
 }
 
 /*
- * store_cut_begin - starts a checkpoint: moves the dirty streams to `uncut`.  cut_now is called to
- *	capture such a stream before it changes again.
- * store_cut_fails - the running checkpoint has failed, and will not release the journal.
+ * store_cut_begin - starts a checkpoint: moves the changed streams to `uncut`, the list of those
+ * whose state it has yet to capture.  If such a stream is about to change again, cut_now is called
+ * to capture it first.
+ *
+ * store_cut_fails - notes that the running checkpoint has failed, and so will free no journal
+ * space.
+ *
  * store_touch_catalogue - has the next checkpoint write the catalogue, the list of streams.
- * store_catalogue_cut - a checkpoint has captured the catalogue.
- * store_replays - says whether the next changes come from the journal.
+ *
+ * store_catalogue_cut - clears that request, once a checkpoint has captured the catalogue.
+ *
+ * store_replays - sets whether the following changes are replayed from the journal.
  */
 void store_cut_begin(struct store *, void (*cut_now)(struct stream *));
 void store_enter_phase(struct store *, enum checkpoint_phase);
@@ -195,8 +217,10 @@ store_discards(struct store *store)
 
 /*
  * store_clock - the wall time `now`, less any recent forward jump of the clock.  Such a jump may be
- *     a mistake, and must not expire messages at once (clock_guard.h).
- * store_clock_for - the same, but accepts a jump that has not passed `deadline`.
+ * a mistake, and must not expire messages at once (clock_guard.h).
+ *
+ * store_clock_for - like store_clock, but subtracts only jumps that took the clock past `deadline`,
+ * the earliest expiry time; other jumps have expired nothing.
  */
 static inline int64_t
 store_clock(struct store *store, int64_t now)
@@ -234,7 +258,11 @@ is_no_space(const struct err *err)
 	return (err->sys == ENOSPC || err->sys == EDQUOT);
 }
 
-/* store_report - a line for the log.  store_report_fault - `what` has begun to fail. */
+/*
+ * store_report - passes a log line to the store's `report` callback.
+ *
+ * store_report_fault - passes "<what> cannot be written: <why>" to its `fault` callback.
+ */
 void store_report(struct store *, bool damage, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 void store_report_fault(struct store *, const char *what, const char *why);
 enum result store_no_memory(struct err *);

@@ -23,7 +23,9 @@ enum stream_writes {
 enum stream_folder {
 	FOLDER_NONE,	      /* no folder yet; the stream's first checkpoint creates it */
 	FOLDER_MADE,	      /* the folder exists and is synced */
-	FOLDER_UNCHECKED, /* at opening: the stream is listed as new, so its folder may not exist */
+	/* At opening: the stream had no folder when the list of streams was written, but may have
+	 * one by now. */
+	FOLDER_UNCHECKED,
 	/* at opening: no folder exists, so the stream must be rebuilt from the journal */
 	FOLDER_AWAITS_REPLAY,
 };
@@ -42,8 +44,9 @@ struct stream {
 	enum stream_folder folder;
 	bool hidden;	 /* it is being restored: no lookup finds it, and a restart removes it */
 	bool packed;	 /* its blocks are compressed, even if those of other streams are not */
-	/* its files may be compressed even if `packed` is false, so their size on disk is measured
-	 * when space is short */
+	/* The stream's real size on disk matters, because it has max_bytes.  If the store has any
+	 * compressed or encrypted files, this stream's files are then measured even with its own
+	 * compression off, since its older files may be compressed. */
 	bool measured;
 	char fence[160]; /* why the stream refuses messages; empty: it accepts them */
 	int fence_sys;	 /* the errno of the fault for which the stream refuses messages */
@@ -95,7 +98,8 @@ stream_has_folder(const struct stream *s)
 	return (s->folder == FOLDER_MADE || s->folder == FOLDER_UNCHECKED);
 }
 
-/* stream_is_young - while the store opens: the stream may be too new to have files. */
+/* stream_is_young - while the store opens: whether the stream may be so new that no checkpoint has
+ * made its folder yet. */
 static inline bool
 stream_is_young(const struct stream *s)
 {
@@ -138,7 +142,8 @@ stream_before_change(struct stream *s)
 		s->store->cut_now(s);
 }
 
-/* stream_count_in - a message is appended. */
+/* stream_count_in - updates the stream's totals, last sequence and timestamps for an appended
+ * message. */
 static inline void
 stream_count_in(struct stream *s, uint64_t seq, int64_t time, uint64_t bytes)
 {
@@ -157,7 +162,8 @@ stream_count_out(struct stream *s, uint64_t bytes)
 	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
 }
 
-/* stream_move_point - has the next checkpoint record a newer commit in the stream's state file. */
+/* stream_move_point - makes the next checkpoint advance point_commit, the number of the last commit
+ * whose changes are all in the stream's files. */
 static inline void
 stream_move_point(struct stream *s)
 {
@@ -194,9 +200,13 @@ void stream_found_folder(struct stream *, enum stream_folder folder);
 void stream_found_point(struct stream *, uint64_t commit);
 void stream_go_offline(struct stream *, const struct err *err);
 
-/* stream_hide - the stream is being restored.
- * stream_backdate - its backup says when it was created.
- * stream_show - the restore is complete. */
+/*
+ * stream_hide - marks the stream as being restored: no lookup finds it, and a restart removes it.
+ *
+ * stream_backdate - sets its creation time to that from its backup.
+ *
+ * stream_show - undoes stream_hide when the restore is complete.
+ */
 void stream_hide(struct stream *);
 void stream_backdate(struct stream *, int64_t created);
 void stream_show(struct stream *);

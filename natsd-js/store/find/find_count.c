@@ -1,8 +1,9 @@
 /*
- * Counting the messages that match, from a sequence on.
+ * Counts the messages that match a filter, from a given sequence to the end of the stream.
  *
- * A count is derived from one that is known, by counting the sequences in between: from none at the
- * stream's end, from the filter's previous one, or from the sums of its subjects, whichever is nearest.
+ * It starts at the nearest sequence whose count is known, and examines only the messages in
+ * between.  Known counts are: zero at the stream's end, the filter's previous result, and the
+ * per-subject message totals.
  */
 #include "config.h"
 
@@ -11,11 +12,18 @@
 #define SPAN_NONE ((struct span){ .low = 1, .high = 0 })
 #define BLOCKS_PER_STEP 16u
 #define POSTINGS_PER_STEP 8u
-#define READ_WORTH 16u	  /* so few messages are read rather than any sum */
-#define SURVEY_LEAST 128u /* steps */
-#define MESSAGE_STEPS 4u  /* to read and compare one */
-#define IDLE_MAX 65536u	  /* removals, after which a count that nobody asks for is not kept up */
-#define RESTARTS_MAX 3u	  /* in one call, because the sums were made again */
+/* Up to this many messages are counted by reading them, without using the per-subject counts. */
+#define READ_WORTH 16u
+/* Least steps of work allowed for counting matches from the per-subject counts, before the blocks
+ * are read instead. */
+#define SURVEY_LEAST 128u
+/* Estimated steps of work to read one message and match it against a filter. */
+#define MESSAGE_STEPS 4u
+/* A filter's cached message count is dropped after this many removals without a query. */
+#define IDLE_MAX 65536u
+/* Most attempts at a count in one call; it starts over if the stream's per-subject counts were
+ * rebuilt meanwhile. */
+#define RESTARTS_MAX 3u
 
 static bool
 span_has(struct span span, uint64_t seq)
@@ -52,7 +60,7 @@ stream_count_range(struct stream *s, uint64_t first, uint64_t last, uint64_t *n,
 	return (result);
 }
 
-/* At most so many messages are in the span; reads nothing. */
+/* Returns an upper bound on the number of messages in the span, without reading from disk. */
 static uint64_t
 span_cost(const struct stream *s, struct span span)
 {
@@ -100,7 +108,9 @@ live_postings(const struct block *b, struct contents *c, uint32_t begin, uint32_
 	return (n);
 }
 
-/* Where many messages have the hash they have one subject, so one of them is read for all. */
+/* Counts the block's messages that have this subject hash and match the filter.  If more than
+ * CONTENTS_FEW have the hash, the block's index guarantees that they share one subject, so only one
+ * is read. */
 static enum result
 count_hash(struct stream_filter *f, struct block *b, struct contents *c, uint32_t hash,
     struct err *err)
@@ -127,7 +137,8 @@ count_hash(struct stream_filter *f, struct block *b, struct contents *c, uint32_
 	return (RESULT_OK);
 }
 
-/* The contents by which the beginning of the span is counted; NULL: its messages are read instead. */
+/* Begins or resumes counting the span's matches in block `b` by the block's subject index, and
+ * returns that index.  NULL: the caller has to read the messages instead. */
 static struct contents *
 postings_begin(struct stream_filter *f, struct block *b, struct span span)
 {
@@ -147,7 +158,8 @@ postings_begin(struct stream_filter *f, struct block *b, struct span span)
 	return (c);
 }
 
-/* RESULT_NONE: the contents turned out to be damaged. */
+/* Continues to count the block's matching messages, by looking up each of the filter's subject
+ * hashes in the block's index `c`.  RESULT_NONE: that index is damaged. */
 static enum result
 postings_run(struct stream_filter *f, struct block *b, struct contents *c, struct err *err)
 {
@@ -181,7 +193,8 @@ tally_add(struct tally *t, bool subtract, uint64_t n, uint64_t last)
 	}
 }
 
-/* Without a list, each message of the block has to be read. */
+/* Counts the block's matches within `span` by reading each message, and advances span->low.  Used
+ * when the filter has no list of the matching subjects' hashes. */
 static enum result
 count_by_reading(struct stream_filter *f, struct block *b, struct span *span, bool subtract, struct err *err)
 {
@@ -201,7 +214,8 @@ count_by_reading(struct stream_filter *f, struct block *b, struct span *span, bo
 	return (RESULT_OK);
 }
 
-/* Counts some of the span's beginning, which is cut off. */
+/* Counts the filter's matches in a first part of the sequence range `span`, and advances span->low
+ * past that part.  The count is added to f->tally, or subtracted from it. */
 static enum result
 span_step(struct stream_filter *f, struct span *span, bool subtract, struct err *err)
 {
@@ -271,7 +285,9 @@ between(uint64_t a, uint64_t b)
 	return (a < b ? (struct span){ a, b - 1 } : (struct span){ b, a - 1 });
 }
 
-/* false: it is in the middle of a shift that does not lead there. */
+/* Makes a cached count of matching messages start at sequence `from`.  The range between the old
+ * and new start is noted in t->shift, for its matches to be added or subtracted later.  false: an
+ * earlier such range is unfinished, and cannot be extended to `from`. */
 static bool
 tally_move(struct tally *t, uint64_t from)
 {
@@ -411,7 +427,9 @@ tally_run(struct stream_filter *f, uint64_t from, struct filter_state *st, struc
 	return (result);
 }
 
-/* RESULT_NONE: the subject has several messages from there on, and some before. */
+/* Counts the messages of one literal subject from sequence `from` on, using only the subject's
+ * total and its first and last sequences.  RESULT_NONE: those do not suffice, since `from` lies
+ * between the two. */
 static enum result
 count_literal(struct stream_filter *f, uint64_t from, struct filter_state *st, struct err *err)
 {

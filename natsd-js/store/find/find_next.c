@@ -1,8 +1,9 @@
 /*
- * The next message that matches a filter.
+ * Finds the next message that matches a subject filter.
  *
- * Without a list the messages are read one by one.  With one, only those are read whose subjects have a
- * listed hash, as the contents of a full block or the hashes of the open one tell.
+ * If the filter has collected the hashes of its matching subjects, only messages with such a hash
+ * are read.  They are found in a full block's table of contents, or in the subject hashes kept for
+ * the block being written.  Otherwise all messages are read one by one.
  */
 #include "config.h"
 
@@ -11,10 +12,14 @@
 
 #include "natsd-js/store/find/filter.h"
 
-#define WIDTH_PER_HASH 256u /* numbers of a block whose candidates are collected at once */
+/* A block is searched in windows of sequences, and all of the filter's subject hashes are looked up
+ * for each window.  To spread that cost, the window grows by this many sequences per hash. */
+#define WIDTH_PER_HASH 256u
 #define WIDTH_LEAST 4096u
 #define WIDTH_MAX (1u << 18)
-#define HASHES_WORTH 1024u  /* messages, to spare whose reading the open block's hashes are loaded */
+/* A search of more messages than this in a block that is still being filled loads the block's
+ * subject hashes, instead of reading each message. */
+#define HASHES_WORTH 1024u
 #define HASHES_PER_STEP 16u
 
 enum result
@@ -23,7 +28,8 @@ message_matches(struct stream_filter *f, struct block *b, uint32_t number, struc
 	struct record r;
 	enum result result = block_read(b, b->first + number, &r, err);
 
-	/* The caller learns of the damage when it loads the message.  One that does not load it reads f->damaged. */
+	/* A damaged message counts as a match, since its subject is unknown.  The caller notices
+	 * the damage when it loads the message, or else by checking f->damaged. */
 	if (result == RESULT_DAMAGED) {
 		f->damaged = b->first + number;
 		return (RESULT_OK);
@@ -56,7 +62,9 @@ collect_hash(struct candidates *k, struct contents *c, uint32_t hash)
 	}
 }
 
-/* false: the block's contents cannot tell.  The list's order is theirs, so few pages are read twice. */
+/* Sets a bit in `k` for each of the block's messages low..high whose subject hash is in `l`.  The
+ * list has nearly the order of the block's index, so few index pages are read twice.  False: no
+ * usable index, or no memory. */
 static bool
 collect(const struct list *l, struct candidates *k, struct block *b, uint32_t low, uint32_t high)
 {
@@ -159,7 +167,9 @@ hashed_prev(const struct list *l, const struct block *b, uint32_t from, uint32_t
 
 /* ---- one step ---- */
 
-/* The first live number in from..*to that may match; INDEX_NONE: none up to *to, which may be lowered. */
+/* Returns the block's first live message in from..*to that the subject hashes in `l` do not rule
+ * out.  Positions are relative to the block's first sequence.  INDEX_NONE: there is none up to *to,
+ * which is lowered if only part of the range was searched. */
 static uint32_t
 candidate_next(const struct list *l, struct candidates *k, struct block *b, uint32_t from,
     uint32_t *to)
@@ -178,7 +188,9 @@ candidate_next(const struct list *l, struct candidates *k, struct block *b, uint
 	return (n);
 }
 
-/* The same downwards; *from may be raised. */
+/* Searches the block backwards from position `to` for a live message whose subject may be in `l`.
+ * INDEX_NONE: there is none down to *from, which is raised if only part of the range was
+ * searched. */
 static uint32_t
 candidate_prev(const struct list *l, struct candidates *k, struct block *b, uint32_t *from,
     uint32_t to)
@@ -200,12 +212,14 @@ look_at(struct stream_filter *f, struct block *b, uint32_t number, struct err *e
 	uint64_t began = steps_taken();
 	enum result result = message_matches(f, b, number, err);
 
-	/* A list would have spared only the reading of those that do not match. */
+	/* Count the work that a list of the matching subjects would have saved, to decide when to
+	 * build one.  It saves only the reading of messages that do not match. */
 	f->scanned += result == RESULT_NONE ? steps_taken() - began : 0;
 	return (result);
 }
 
-/* One subject is found in the block's own tables, which also compare it. */
+/* Whether the block can be searched with subject_seek() instead of message by message: the filter
+ * is one literal subject, and the block has cached subject hashes or a table of contents. */
 static bool
 is_sought(const struct stream_filter *f, const struct block *b)
 {
@@ -275,7 +289,8 @@ search_step_back(struct stream_filter *f, struct candidates *k, uint64_t *at, ui
 
 /* ---- by a key of the index ---- */
 
-/* A damaged message is lost, and sums count only the surviving ones. */
+/* Loads message `seq` if its subject has this key in the subject index; else RESULT_NONE.  A
+ * damaged message gives RESULT_NONE too, since the per-subject counts leave lost messages out. */
 static enum result
 load_if_keyed(struct stream *s, uint64_t seq, struct str key, struct store_message *m, struct err *err)
 {
@@ -314,7 +329,8 @@ scan_for_key(struct stream *s, struct str key, const struct sum *sum, struct sto
 	return (result);
 }
 
-/* The ends of a sum are only bounds, once their messages are removed. */
+/* Loads a message whose subject has this key in the subject index.  Tries sum->last first; that
+ * message may have been removed, and the subject's range of sequences is then scanned. */
 enum result
 search_key(struct stream *s, struct str key, const struct sum *sum, struct store_message *m, struct err *err)
 {
@@ -327,7 +343,8 @@ search_key(struct stream *s, struct str key, const struct sum *sum, struct store
 
 /* ---- from the sums of a few subjects ---- */
 
-/* The subject's next message from `from` on is not below the result; UINT64_MAX: it has none. */
+/* Returns a lower bound on the sequence of the subject's first message at or after `from`;
+ * UINT64_MAX: there is none.  *exact tells whether the bound is known to be that very sequence. */
 static uint64_t
 sum_next(const struct sum *sum, uint64_t from, bool *exact)
 {
@@ -336,12 +353,14 @@ sum_next(const struct sum *sum, uint64_t from, bool *exact)
 		return (UINT64_MAX);
 	if (sum->first >= from)
 		return (sum->first);
-	/* Of two the other one is the last. */
+	/* The first message is below `from`, so if the subject has only two, the next is its
+	 * last. */
 	*exact = !sum->last_old && (sum->last == from || (sum->count == 2 && !sum->first_old));
 	return (*exact ? sum->last : from);
 }
 
-/* A literal filter is asked again and again, so its sum is kept in memory. */
+/* Gets a subject's message count and sequence range; false if it has no messages.  They are cached
+ * only for a filter without wildcards, which asks for the same subject repeatedly. */
 static bool
 sum_get(struct stream_filter *f, struct str subject, struct sum *sum)
 {
@@ -355,7 +374,8 @@ sum_get(struct stream_filter *f, struct str subject, struct sum *sum)
 	return (known != NULL);
 }
 
-/* Moves *at on as far as the sums allow; true: it matches. */
+/* Advances *at to the lowest sequence that can match, judging by the first and last sequence of
+ * each of the filter's subjects.  True: the message there is known to match. */
 static bool
 summed_next(struct stream_filter *f, uint64_t *at)
 {
@@ -382,7 +402,8 @@ summed_next(struct stream_filter *f, uint64_t *at)
 
 /* ---- the search ---- */
 
-/* What was appended while the search waited was looked at then. */
+/* Skips the sequences quiet_from..quiet_to - 1.  They were appended while the search was suspended,
+ * and were found not to match at that time. */
 static void
 skip_quiet(struct search *x, uint64_t end)
 {
@@ -466,7 +487,7 @@ filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *e
 	if (filter_is_all(f) || stream_is_offline(f->stream) || from > f->stream->last_seq)
 		return (stream_live_next(f->stream, from, seq, err));
 	(void)filter_begin(f);
-	/* A count has often found the first one. */
+	/* Skip the range in which the filter's last count has already found no match. */
 	if (from >= counted->low && from < counted->at &&
 	    (from < f->next.low || f->next.at < counted->at)) {
 		f->next.low = from;

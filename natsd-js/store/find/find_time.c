@@ -1,11 +1,13 @@
 /*
- * Looking up a time, in each period of the stream's timeline.  This is not sliced.
+ * Finds a stream's message by its timestamp.  The clock may have been set back, so each run of
+ * rising timestamps is searched separately.  The search does not yield to the event loop.
  */
 #include "config.h"
 
 #include "natsd-js/store/find/filter.h"
 
-/* The live message of the block in the middle of low..high, or one before it; INDEX_NONE. */
+/* For a binary search: the position of the block's last live message from `low` up to the midpoint
+ * of low..high; INDEX_NONE if there is none. */
 static uint32_t
 middle(const struct block *b, uint32_t low, uint32_t high)
 {
@@ -14,7 +16,8 @@ middle(const struct block *b, uint32_t low, uint32_t high)
 	return (at == INDEX_NONE || at < low ? INDEX_NONE : at);
 }
 
-/* The first live number from `low` on that is not older, where times do not fall below `high`. */
+/* Binary search for the block's first live message, from position `low` on, that is not older than
+ * `time`.  The timestamps at positions low..high - 1 must not decrease. */
 static enum result
 within_at_time(struct block *b, uint32_t low, uint32_t high, int64_t time, uint32_t *number, struct err *err)
 {
@@ -25,7 +28,7 @@ within_at_time(struct block *b, uint32_t low, uint32_t high, int64_t time, uint3
 		enum result result;
 
 		at = middle(b, low, high - 1);
-		if (at == INDEX_NONE) { /* the lower half is dead */
+		if (at == INDEX_NONE) { /* all messages in the lower half are removed */
 			low = low + (high - 1 - low) / 2 + 1;
 			continue;
 		}
@@ -43,7 +46,8 @@ within_at_time(struct block *b, uint32_t low, uint32_t high, int64_t time, uint3
 	return (RESULT_OK);
 }
 
-/* *seq is 0 if all of the period is older. */
+/* Sets *seq to the first message not older than `time` within one period, a range of sequences
+ * whose timestamps never decrease; 0: there is none. */
 static enum result
 period_at_time(struct stream *s, uint32_t period, int64_t time, uint64_t *seq, struct err *err)
 {
@@ -70,7 +74,10 @@ period_at_time(struct stream *s, uint32_t period, int64_t time, uint64_t *seq, s
 	return (RESULT_OK);
 }
 
-/* A message from the future was really stored before the next period began, whose time says more about it. */
+/* Finds the first message stored at or after `time`.  Each setback of the clock begins a new period
+ * of rising timestamps, and the periods are searched in order.  A match whose timestamp lies in the
+ * future is skipped if the next period began before `time`, since the message was really stored
+ * before that. */
 static enum result
 timeline_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
 {
@@ -102,7 +109,8 @@ live_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
 	return (result == RESULT_OK ? stream_ready(s, err) : result);
 }
 
-/* The time of a lost message is not known: directly before the one that is found, it may be new enough too. */
+/* Sets *seq to the first message not older than `time`.  If messages directly before that one were
+ * lost to damage, the first of those is chosen, since their unknown timestamps may qualify too. */
 enum result
 stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
 {

@@ -6,10 +6,10 @@
 #include "natsd-js/store/find/find.h"
 
 #define ROW_STEPS 2u
-#define FREED_CHUNKS 4u /* of the arena, at once */
+#define FREED_CHUNKS 4u /* arena chunks freed at a time when a census's rows are discarded */
 #define CHUNK_STEPS UINT64_C(2)
 
-struct name { /* behind its row */
+struct name { /* a subject's text, stored directly after that subject's row of the census */
 	uint16_t len;
 	char text[];
 };
@@ -90,7 +90,9 @@ drop_rows(struct census *c)
 	discard_table(store_discards(c->stream->store), &c->rows, false);
 }
 
-/* A sweep would look every subject up among the rows of the descent, which costs more than counting those again. */
+/* Continues the walk over the matching subjects, which may start over as a scan of all subjects
+ * (walk.h).  A census that only counts then starts over too, since that is cheaper than checking
+ * for each subject whether it was counted already. */
 static enum result
 walk_on(struct census *c, uint64_t until, struct err *err)
 {

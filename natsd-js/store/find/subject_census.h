@@ -1,11 +1,14 @@
 /*
- * subject_census - one row for each subject that matches a filter, collected in slices and kept up to date.
+ * subject_census - a table with one row for each subject that matches a filter, built in slices
+ * while the stream changes.
  *
- * A walk finds the subjects, and the owner passes on every change of a matching one.  Whichever comes
- * first adds the row, with the subject's sum of that moment; later changes update it.  So once the
- * walk has ended, the rows describe the stream as it is, however it changed meanwhile.
+ * A scan finds the subjects, and the caller reports each append or removal on a matching one.
+ * Whichever comes first adds the row, with the subject's present message count and sequences; later
+ * changes update it.  So when the scan ends, the rows describe the stream as it is then.
  *
- * Rows of no bytes only say that a subject is counted.  They are left out where the walk can tell that, and the callbacks get NULL.
+ * If the caller keeps no data in the rows (row_bytes is 0), a row only prevents counting its
+ * subject twice.  Where the scan's position suffices for that, no row is made, and the callbacks
+ * get NULL.
  */
 #ifndef NATSD_JS_STORE_FIND_SUBJECT_CENSUS_H
 #define NATSD_JS_STORE_FIND_SUBJECT_CENSUS_H
@@ -14,34 +17,43 @@
 #include "natsd-js/store/subject/subjects.h"
 #include "natsd-js/store/find/walk.h"
 
-struct change { /* of one subject */
-	const struct subject_sum *sum; /* after it */
+struct change { /* The append or removal of one message, and its effect on the message's subject. */
+	/* The subject's message count and sequences after the change. */
+	const struct subject_sum *sum;
 	uint64_t seq;
-	bool appended; /* else removed */
+	bool appended; /* true: message `seq` was appended; false: it was removed */
 };
 
 struct census_kind {
-	size_t row_bytes; /* the caller's, zeroed at first; a multiple of 8 */
-	/* false: the call of census_run ends. */
+	/* Size of the caller's data for each subject, which starts zeroed; a multiple of 8. */
+	size_t row_bytes;
+	/* Called once for each matching subject.  Returning false ends the present call of
+	 * census_run(). */
 	bool (*add)(void *arg, void *row, struct str subject, const struct sum *);
 	void (*update)(void *arg, void *row, const struct change *);
-	void (*reset)(void *arg); /* with rows of no bytes: all subjects will be added again */
+	/* Only if row_bytes is 0: discards the caller's totals, since add() will be called again
+	 * for all subjects. */
+	void (*reset)(void *arg);
 };
 
 struct census {
 	const struct census_kind *kind;
 	void *arg;
-	struct stream *stream; /* NULL: it was not begun */
-	struct walk *walk; /* NULL: it has ended */
+	/* The stream whose subjects are counted; NULL until counting begins. */
+	struct stream *stream;
+	struct walk *walk; /* the scan over the stream's subjects; NULL once it has ended */
 	struct id_table rows;
 	struct arena memory;
 	bool failed; /* out of memory; the callbacks may set it */
 };
 
 /*
- * census_begin - with the filters as for walk_new.  0; -1: no memory.  census_end follows in both cases.
- * census_run - as walk_run.
- * census_text - the subject of a row of that size.
+ * census_begin - starts collecting a row for each subject that matches the filters, which are as
+ * for walk_new.  Returns 0, or -1 without memory; call census_end in both cases.
+ *
+ * census_run - collects for one slice; `until` and the result are as for walk_run.
+ *
+ * census_text - returns a row's subject, given the size of the row.
  */
 int census_begin(struct census *, struct stream *, const struct filter_tree *, struct filter only,
     const struct census_kind *, void *arg);

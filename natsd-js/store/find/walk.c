@@ -11,16 +11,25 @@
 #include "natsd-js/store/find/walk.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define PREFIX_MAX (3u * UINT16_MAX) /* of a subject, and a token of a filter behind it */
-#define MISSES_LEAST 8u /* keys of the index that cost as much as seeking past them */
-#define DESCENT_SHARE 16u /* one in so many subjects may be met before a sweep is cheaper */
-#define SWEPT_STEPS 8u /* allowed for the visit of one subject */
+/* Most bytes in walk.prefix, which holds the start of a subject followed by one token of a
+ * filter. */
+#define PREFIX_MAX (3u * UINT16_MAX)
+/* Reading this many non-matching keys of the subject index costs as much as one seek past them. */
+#define MISSES_LEAST 8u
+/* A search token by token gives way to a plain scan of all subjects, which is then cheaper, once it
+ * has visited about 1/DESCENT_SHARE of them. */
+#define DESCENT_SHARE 16u
+/* Assumed work steps per subject, which decides how much of a scan of all subjects fits into one
+ * slice. */
+#define SWEPT_STEPS 8u
 
 struct level { /* the subjects below one prefix */
 	size_t prefix_n;
-	bool all_subjects, all_groups; /* they are gone through, not looked up by the filters' tokens */
+	/* Visit every subject, or every longer prefix, at this level, instead of looking up only
+	 * the tokens that the filters name. */
+	bool all_subjects, all_groups;
 	bool looks_up;
-	struct str token; /* that was looked up last */
+	struct str token; /* the filter token that was last looked up under this level's prefix */
 	struct sums_cursor cursor;
 };
 
@@ -33,16 +42,28 @@ struct walk {
 	uint64_t epoch;
 	enum { WALK_NEW, WALK_MEMORY, WALK_INDEX, WALK_ENDED } phase;
 	struct prefix_cursor cursor;
-	struct buf prefix; /* of the deepest level; during a step perhaps with one more token */
-	size_t misses, misses_max; /* keys of the index in a row below that longer prefix */
-	uint64_t met;		   /* subjects and groups, while descending */
+	/* The subject prefix of the deepest entry in `levels`; a step may temporarily append a
+	 * token. */
+	struct buf prefix;
+	/* The number of consecutive keys under `prefix` in the subject index that did not match the
+	 * filter.  At misses_max, the walk stops scanning that prefix key by key, and descends into
+	 * it by the filter's tokens instead. */
+	size_t misses, misses_max;
+	/* Subjects and prefixes visited so far; with too many, the walk switches to a full scan. */
+	uint64_t met;
 	bool sweeps;
-	uint64_t swept;	 /* the position in the hash table */
-	uint64_t passed; /* the same, while that table had all subjects */
-	/* during a call: */
+	uint64_t swept;	 /* how far a scan of all subjects has come in their hash table in memory */
+	/* A full scan visits the subjects in memory in hash order, and then the index on disk if
+	 * some are not in memory.  All subjects below this hash position were visited in memory, so
+	 * the scan of the index skips them. */
+	uint64_t passed;
+	/* The fields from here to `err` describe the current call of walk_run(), except that
+	 * `failed` (no memory) stays set. */
 	uint64_t began, until;
 	bool stopped, failed;
-	enum result naming; /* of a long subject */
+	/* Result of reading a subject from a message, because it is too long for the index to hold
+	 * in full. */
+	enum result naming;
 	struct err *err;
 	unsigned depth;
 	struct level levels[PREFIX_TOKENS_MAX + 1];
@@ -90,7 +111,8 @@ prefix_extend(struct walk *w, size_t keep, struct str more)
 
 /* ---- levels ---- */
 
-/* The group's lists have fewer entries than that, so reading them is cheaper than looking tokens up. */
+/* Whether the prefix has fewer than `tokens` subjects and longer prefixes directly below it.
+ * Visiting them all is then cheaper than looking up each of the filters' tokens. */
 static bool
 has_fewer(const struct prefix_group *g, size_t tokens)
 {
@@ -104,7 +126,8 @@ has_fewer(const struct prefix_group *g, size_t tokens)
 	return (n < tokens);
 }
 
-/* Descends to the prefix, if a subject below it can match.  g: its group, in memory. */
+/* Makes w->prefix the walk's next deeper level, if a subject with that prefix can match.  `g` holds
+ * those subjects in memory; NULL while the index on disk is walked. */
 static void
 enter(struct walk *w, const struct prefix_group *g)
 {
@@ -151,7 +174,8 @@ look_up_subject(struct walk *w)
 		report(w, subject, &sum);
 }
 
-/* The next token that the filters name at this level: as a subject, and as a prefix. */
+/* Takes the next literal token that the filters have at this depth, and appends it to the current
+ * prefix.  Looks the result up both as a whole subject and as a prefix of longer ones. */
 static void
 look_up(struct walk *w, struct level *l)
 {
@@ -236,12 +260,13 @@ sweep_subject(void *arg, void *item)
 	struct sum sum = sum_of(item);
 
 	if (sums->subjects.partial && subject_is_indexed(item, sums->landed) && is_own_key(subject))
-		steps_take(1); /* the sweep of the index will visit it */
+		steps_take(1); /* skipped here: the scan of the subject index will report it */
 	else if (matches(w, subject))
 		report(w, subject, &sum);
 }
 
-/* Subjects that are swept at once. */
+/* How many subjects one step of a scan of the whole subject table visits: as many as fit into a
+ * slice. */
 static size_t
 sweep_width(void)
 {
@@ -282,7 +307,8 @@ sweep_begin(struct walk *w)
 
 /* ---- in the index ---- */
 
-/* Counts a key that does not match; true: the keys of its group are better sought than read. */
+/* Counts a key of the subject index that does not match.  True: so many in a row share its prefix
+ * that seeking to the wanted keys is cheaper than reading on. */
 static bool
 miss(struct walk *w, struct str subject)
 {
@@ -311,14 +337,18 @@ see_key(void *arg, struct str subject, bool whole, const struct sum *stored)
 	struct store_message m;
 	struct sum sum;
 
-	/* Only its messages have the text of a long subject. */
+	/* The index does not hold a long subject in full, so read it from one of the subject's
+	 * messages. */
 	if (!whole && (w->naming = search_key(w->stream, subject, stored, &m, w->err)) != RESULT_OK)
 		return (!must_stop(w));
 	if (!whole)
 		subject = m.subject;
 	if (!matches(w, subject) || passed_in_memory(w, subject))
 		return (!(whole && !w->sweeps && miss(w, subject)) && !must_stop(w));
-	w->met++; /* a key that does not match costs a sweep as much */
+	/* Count the match: when w->met grows large, should_sweep() switches from searching token by
+	 * token to scanning all subjects.  Subjects that do not match are not counted, since that
+	 * scan would have to read them too. */
+	w->met++;
 	known = subjects_find(&w->stream->sums->subjects, subject);
 	sum = known != NULL ? sum_of(known) : *stored;
 	report(w, subject, &sum);
@@ -348,7 +378,9 @@ next_keys(struct walk *w, struct level *l, struct err *err)
 
 /* ---- the walk ---- */
 
-/* A subject that leaves the memory meanwhile is in the index by then, so the index comes second. */
+/* Advances the walk to its next phase: the subjects in memory, then those in the index on disk,
+ * unless memory has them all.  In this order, a subject that is evicted from memory during the walk
+ * is still found in the index. */
 static void
 next_phase(struct walk *w)
 {
@@ -401,7 +433,7 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 		else
 			result = step(w, err);
 	}
-	if (bounded_reads_are_late()) /* subjects may have been passed over */
+	if (bounded_reads_are_late()) /* a read timed out, so subjects may have been skipped */
 		return (read_is_late(err));
 	if (result != RESULT_OK)
 		return (result);

@@ -95,8 +95,9 @@ copy_file(struct stream *s, const struct id_file *from)
 	return (result);
 }
 
-/* Encodes all ids from the hash tables, when the log cannot be copied.  The checkpoint appends the
- * newest ids a second time, which is harmless. */
+/* Builds the new copy of the stream's log of message ids from the hash tables, when the old log
+ * files cannot be copied.  The checkpoint appends the newest ids a second time, which is
+ * harmless. */
 static int
 copy_tables(struct stream *s)
 {

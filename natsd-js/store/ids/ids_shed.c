@@ -146,9 +146,9 @@ find_most(struct store_shared *shared, struct shedding *most)
 
 /*
  * Frees disk space by dropping duplicate-detection ids of removed messages.  Returns the stream
- * that lost some, or NULL.  spares_messages: messages would be evicted otherwise.  If not, ids are
- * dropped only while they take at least twice the missing space, so that another program that keeps
- * filling the disk does not cost all of them.
+ * that lost some, or NULL.  Set `spares_messages` if the alternative is to evict messages.  Without
+ * it, ids are dropped only while they occupy at least twice the space that the disk lacks, so that
+ * not all are lost when another program keeps filling the disk.
  */
 struct stream *
 store_shed_ids(struct store *any, bool spares_messages)

@@ -25,7 +25,9 @@
 #define SUFFIX ".spill"
 #define SPILLS_MAX 64u /* the most jobs on id files handed to the checkpoint thread at once */
 
-struct spill { /* for one stream: spill files to remove, or a part of its id table to write */
+/* Work for the checkpoint thread: write a part of one stream's table of deduplication ids to a file
+ * to save memory, or delete such files. */
+struct spill {
 	uint64_t uid;
 	uint32_t removed, dropped; /* the files numbered removed + 1 to dropped are to be deleted */
 	uint32_t file;
@@ -73,7 +75,8 @@ stream_ids_drop(struct stream *s, uint32_t parts)
 
 /* ---- on the checkpoint thread ---- */
 
-/* Errors are ignored: a leftover file is removed when the stream is next opened. */
+/* Deletes a file to which part of a message id table was moved.  Errors are ignored: a leftover
+ * file is removed when the stream is next opened. */
 static void
 file_remove(struct disk *disk, int folder, uint32_t number)
 {
@@ -405,7 +408,8 @@ find_in_file(struct stream *s, const struct id_part *p, uint32_t at, const struc
 	return (result);
 }
 
-/* *found is the id's slot, or a free one. */
+/* Looks up a message id in one part of the id table, in memory or in its file.  *found gets the
+ * id's entry, or an empty one if it is absent. */
 static enum result
 find_in_part(struct stream *s, const struct id_part *p, struct id_key key, const struct id_entry *e,
     struct id_entry *found, struct err *err)

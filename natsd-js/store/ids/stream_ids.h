@@ -1,5 +1,6 @@
 /*
- * stream_ids - the message ids of a stream, for the other parts of the store.
+ * stream_ids - keeps a stream's message ids (Nats-Msg-Id) for duplicate detection, in hash tables
+ * and in a log on disk.  Internal to the store.
  */
 #ifndef NATSD_JS_STORE_IDS_STREAM_IDS_H
 #define NATSD_JS_STORE_IDS_STREAM_IDS_H
@@ -11,12 +12,12 @@
 struct store_ids {
 	uint64_t bytes;	      /* memory that the id tables of all streams take */
 	struct mono spill_at; /* after a failure: earliest time to move ids to files again */
-	/* In the first store only: the earliest time to search again for ids to drop on a full
-	 * disk. */
+	/* On a full disk: the earliest time to search again for deduplication ids to drop.  The
+	 * stores of one directory all use the first store's value. */
 	struct mono shed_at;
-	struct buf scratch;   /* the record that ids_copy.c has read last */
+	struct buf scratch;   /* holds the record last read while a log of message ids is copied */
 	bool spill_failing;
-	/* some stream may have files with dropped parts of its id hash table, which are to be
+	/* some stream may have discarded hash tables of message ids whose files are yet to be
 	 * deleted */
 	bool dropped;
 };
@@ -74,7 +75,9 @@ int stream_ids_erase_reserve(struct stream *);
  */
 bool ids_record_is_being_erased(const struct ids *, const struct record_bytes *, size_t at, struct record *);
 void stream_ids_erase(struct stream *, uint64_t seq);
-void stream_ids_cut_done(struct stream *); /* call it once a checkpoint has captured the stream */
+/* stream_ids_cut_done - marks the stream's list of message id files as unchanged, once a checkpoint
+ * has captured it for the state file. */
+void stream_ids_cut_done(struct stream *);
 /* stream_ids_renew - has the next checkpoint move the log of message ids to a new file. */
 void stream_ids_renew(struct stream *);
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
@@ -136,7 +139,8 @@ bool store_ids_overflow(const struct store *);
 bool stream_ids_wait(const struct stream *);
 bool ids_spill_is_named(const char *name);
 
-/* ids_file.c: these run on the checkpoint thread */
+/* ids_file.c names and writes the files that hold a stream's message ids for duplicate detection.
+ * The job_ids_* functions run on the checkpoint thread. */
 void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);
 int job_ids_write(struct disk *, int folder, struct ids_job *, struct err *);
 int job_ids_sync(struct disk *, struct ids_job *, struct err *);

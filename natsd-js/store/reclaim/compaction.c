@@ -86,8 +86,9 @@ slack(const struct store *store)
 	return (share > SLACK_MOST ? SLACK_MOST : share < SLACK_LEAST ? SLACK_LEAST : share);
 }
 
-/* The size above which a block is compacted; `tight`: the disk is nearly full.  A rewritten block
- * stays within it, even with a removal record between all its messages. */
+/* The size above which a block is compacted; `tight`: the disk is nearly full.  The limit allows
+ * for one record of removed sequences per live message, so that a freshly compacted block never
+ * exceeds it. */
 static uint64_t
 allowed_bytes(const struct block *b, bool tight)
 {
@@ -132,7 +133,8 @@ exceeds_bound(const struct stream *s)
 	return (taken > allowed + slack(s->store));
 }
 
-/* The block whose rewriting frees the most for each byte that it moves; NULL: none exceeds its allowance. */
+/* Chooses the block to compact next, among those numbered up to last_block: the one that frees the
+ * most space per byte copied.  NULL: no block wastes enough space. */
 static struct block *
 sparsest(const struct stream *s, uint32_t last_block)
 {

@@ -1,5 +1,6 @@
 /*
- * What a stream really takes of its disk, which for small messages is far more than nats-server counts.
+ * Computes the disk space that streams really use.  For small messages that is far more than the
+ * byte count that nats-server reports for a stream.
  */
 #include "config.h"
 

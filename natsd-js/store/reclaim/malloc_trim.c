@@ -1,5 +1,7 @@
 /*
- * glibc returns only the top of its heap by itself, so one later allocation would keep the memory of a deleted stream.
+ * Returns freed heap memory to the system with malloc_trim() when the store's memory use has
+ * fallen.  By itself, glibc returns only the top of its heap, so one live allocation could pin all
+ * the memory of a deleted stream below it.
  */
 #include "config.h"
 
@@ -12,10 +14,14 @@
 #include "natsd-js/store/subject/stream_sums.h"
 
 #define REVIEW_MS 1000
-#define RETURNED_LEAST (UINT64_C(1) << 20) /* bytes, and so many parts of the peak: */
+/* malloc_trim() is called once memory use is below its peak by this many bytes, and by
+ * 1/RETURNED_PARTS of the peak. */
+#define RETURNED_LEAST (UINT64_C(1) << 20)
 #define RETURNED_PARTS 8u
 
-/* The most since the last look.  What is being freed in slices belongs to no stream any more, and counts as it did. */
+/* Estimates the peak heap use of the streams' subjects and key-value state since the last check.
+ * The sum over the streams misses discarded memory that is still being freed in slices.  While
+ * there is any, the result is at least the peak recorded so far, h->held. */
 static uint64_t
 bytes_in_use(const struct heap_use *h, const struct store *store)
 {
@@ -40,7 +46,8 @@ heap_tend(struct store *store, struct mono now)
 	h->held = MAX(h->held, bytes);
 	space_count_heap(store, h->held);
 	h->recent = MAX(h->recent, bytes);
-	if (store->options.in_memory && store_is_full(store)) /* publishers wait for it */
+	/* A full memory store is trimmed without the usual delay, since publishers wait for it. */
+	if (store->options.in_memory && store_is_full(store))
 		h->recent = bytes;
 	else if (mono_before(now, h->review_at))
 		return;

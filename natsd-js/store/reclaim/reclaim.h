@@ -40,14 +40,16 @@ struct rekey {
 struct heap_use { /* the heap that one store's subjects and key-value state take */
 	uint64_t held;	  /* peak bytes since free pages were last returned to the system */
 	uint64_t recent;  /* peak bytes in the period that ends at review_at */
-	uint64_t dropped; /* total bytes freed by dropping empty subjects, as of the last check */
+	/* The value at the last check of subjects->dropped_bytes, the total memory freed by
+	 * forgetting subjects without messages. */
+	uint64_t dropped;
 	struct mono look_at, review_at;
 };
 
 struct store_reclaim {
 	struct heap_use heap;
-	/* In the first store only: how many stores are still re-encrypting, and the bytes
-	 * rewritten. */
+	/* Progress of a key rotation: how many store threads are still re-encrypting their files,
+	 * and the bytes rewritten.  Kept only in the first thread's struct store. */
 	_Atomic unsigned rekeying;
 	_Atomic uint64_t rekeyed_bytes;
 	struct rekey rekey;
@@ -90,8 +92,10 @@ int block_rewrite(struct block *, struct err *);
 int blocks_rewrite(struct stream *, uint32_t at, uint32_t count, struct err *);
 
 /*
- * rekey_begin - schedules the re-encryption of all blocks for that time.
- * rekey_finish - ends it, if the `cuts` checkpoints completed so far have written its last block.
+ * rekey_begin - schedules the re-encryption of the store's blocks to start at `at`.
+ *
+ * rekey_finish - marks the re-encryption as done if the checkpoint that writes its last block has
+ * ended.  `cuts` is the number of completed checkpoints.
  */
 void rekey_begin(struct store *, struct mono at);
 void rekey_finish(struct store *, uint64_t cuts);

@@ -1,5 +1,6 @@
 /*
- * After a change of key, one pass rewrites the blocks that have another key, or none.
+ * Re-encrypts the store in the background after its encryption key has changed: one pass rewrites
+ * the blocks that have a different key, or none.
  */
 #include "config.h"
 

@@ -1,5 +1,6 @@
 /*
- * Which streams there are when the store is opened: as the catalogue says, or else as their folders do.
+ * Finds the store's streams when it is opened.  They are read from the catalogue, the file that
+ * lists them, or failing that from the streams' own folders.
  */
 #include "config.h"
 
@@ -156,9 +157,9 @@ stray_found(void *arg, const char *name, bool is_dir)
 }
 
 /*
- * Neither the catalogue nor the journal knows them: one of the two is an older copy, or lost something, or
- * somebody else put them there.  They are no streams, because they may have been deleted, and they are not
- * removed, because they may have not.
+ * Quarantines stream folders that neither the catalogue nor the journal knows.  One of those two
+ * may be outdated or damaged, or someone else put the folders there.  It is unknown whether these
+ * streams were deleted, so they are neither loaded nor removed.
  */
 void
 catalogue_quarantine_strays(struct store *store)
@@ -202,7 +203,9 @@ folder_found(void *arg, const char *name, bool is_dir)
 	owner = store_owner(store, r.subject, r.headers);
 	if (r.payload.n > 0 || stream_find(owner, r.subject, r.headers) == NULL)
 		s = stream_new(owner, uid, r.time, r.subject, r.headers);
-	else if (seqset_add(&owner->recovery->twins, uid, uid) != 0) /* The journal says which one was deleted. */
+	/* A second folder has the same account and stream name.  Note it until the journal's replay
+	 * shows which of the two streams was deleted. */
+	else if (seqset_add(&owner->recovery->twins, uid, uid) != 0)
 		twin_report(owner, uid);
 	if (s != NULL) {
 		stream_found_folder(s, FOLDER_MADE);

@@ -1,8 +1,10 @@
 /*
  * Finds out when a stream that is offline after a failed read could be opened again.
  *
- * Only opening the store replays the stream's journal records, and that interrupts all streams for a moment.  So every
- * file of the stream is read first, one in each errand.  A file that fails is tried again each second.
+ * To bring the stream back, the whole store must be reopened, since only that replays the stream's
+ * journal records.  Reopening interrupts all streams for a moment, so the checkpoint thread first
+ * tests that the stream's files can be read, one at a time.  A file that fails is tried again each
+ * second.
  */
 #include "config.h"
 
@@ -25,7 +27,8 @@ struct trial {
 	int streams_dir;
 	uint64_t uid;
 	char after[DISK_NAME_MAX + 1]; /* the files up to this name have been read */
-	char name[DISK_NAME_MAX + 1];  /* the next one; empty: there is none */
+	/* The next file of the stream to read; empty: none is left. */
+	char name[DISK_NAME_MAX + 1];
 	bool passed;
 	uint8_t piece[PIECE_BYTES];
 };
@@ -64,7 +67,9 @@ run_trial(struct errand *errand)
 	(void)snprintf(name, sizeof(name), "%016" PRIx64, t->uid);
 	folder = disk_open(t->disk, t->streams_dir, name, DISK_DIR);
 	if (folder < 0)
-		t->passed = errno == ENOENT; /* all of a young stream is in the journal */
+		/* A missing folder is no fault: until its first checkpoint, a stream exists only in
+		 * the journal. */
+		t->passed = errno == ENOENT;
 	else if (disk_list(t->disk, folder, consider_file, t) == 0)
 		t->passed = t->name[0] == '\0' || can_read_file(t, folder);
 	disk_close(t->disk, folder);
@@ -92,7 +97,8 @@ end_trial(struct errand *errand, struct store *store)
 	free(t);
 }
 
-/* The streams take turns, in the order of their uids behind the one that has failed last. */
+/* Returns the next offline stream whose files are to be tried again, or NULL.  Streams take turns
+ * by uid, starting after the one whose attempt failed last. */
 static const struct stream *
 next_stream(const struct store *store)
 {

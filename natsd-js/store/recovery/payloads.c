@@ -16,7 +16,9 @@
 enum series_state {
 	SERIES_WHOLE,
 	SERIES_DAMAGED, /* some of its records do not verify */
-	SERIES_ABSENT,	/* the file has nothing there, or the messages of a commit that never happened */
+	/* The block file has nothing at the recorded offset, or only messages that were never
+	 * committed. */
+	SERIES_ABSENT,
 	SERIES_UNREADABLE,
 };
 

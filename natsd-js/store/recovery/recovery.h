@@ -1,5 +1,6 @@
 /*
- * recovery - from the files and the journal back to streams in memory.
+ * recovery - when a store is opened, rebuilds its streams in memory by reading their files and
+ * replaying the journal.
  */
 #ifndef NATSD_JS_STORE_RECOVERY_RECOVERY_H
 #define NATSD_JS_STORE_RECOVERY_RECOVERY_H
@@ -24,7 +25,9 @@ struct recovery {
 	/* the uids of stream folders that hold a stream with the same account and name as another
 	 * folder */
 	struct seqset twins;
-	bool rotating; /* in the first store: the end of a key rotation is yet to be logged */
+	/* An encryption key rotation is in progress.  Set only in the first thread's store, which
+	 * logs its end. */
+	bool rotating;
 	struct mono report_at;
 	bool catalogue_damaged, journal_damaged;
 	/*

@@ -1,5 +1,6 @@
 /*
- * A stream in memory, with the state that each layer has of it: making, finding and freeing it.
+ * Allocates, finds and frees a store's struct stream.  One allocation holds it and the per-stream
+ * state of the store's other modules.
  */
 #include "config.h"
 

@@ -16,7 +16,8 @@
 #include "common/base/str.h"
 #include "natsd-js/store/base/deferred_free.h"
 
-#define PREFIX_TOKENS_MAX 12u /* bounds the groups that one subject can make */
+/* Most tokens in an indexed prefix, which bounds the prefix entries that one subject can create. */
+#define PREFIX_TOKENS_MAX 12u
 
 struct prefix_link { /* embedded in the caller's entry for a subject */
 	struct prefix_link *next, **prev;
@@ -24,30 +25,35 @@ struct prefix_link { /* embedded in the caller's entry for a subject */
 
 struct prefix_group {
 	struct prefix_link link; /* among the groups of its parent; must be first */
-	struct prefix_link *groups, *subjects; /* with PREFIX_TOKENS_MAX also all longer subjects */
+	/* The prefixes and subjects that are one token longer.  If this prefix has
+	 * PREFIX_TOKENS_MAX tokens, `subjects` also has all longer subjects. */
+	struct prefix_link *groups, *subjects;
 	struct prefix_group *parent;
 	uint32_t hash;
 	uint16_t len, tokens;
 	char text[]; /* ends with a dot; the root is empty */
 };
 
-/* A reader's places in the lists.  While it is in `cursors`, they move on when their entries go. */
+/* The position of an iteration over subjects that are grouped by prefix.  While the cursor is
+ * registered in the `cursors` list, removing an entry that it points to advances it. */
 struct prefix_cursor {
 	LIST_ENTRY(prefix_cursor) link;
 	struct prefix_link *subject;
-	struct prefix_link *groups[PREFIX_TOKENS_MAX + 1]; /* by the tokens of their parent */
+	/* groups[n] is the position among the child prefixes of a prefix with n tokens. */
+	struct prefix_link *groups[PREFIX_TOKENS_MAX + 1];
 };
 
 struct prefixes {
 	struct id_table groups;
 	LIST_HEAD(, prefix_cursor) cursors;
-	size_t bytes; /* that the groups take */
+	size_t bytes; /* memory used by all struct prefix_group in the table */
 };
 
 int prefixes_add(struct prefixes *, struct str subject, struct prefix_link *); /* -1: no memory */
 void prefixes_remove(struct prefixes *, struct str subject, struct prefix_link *);
 
-/* prefixes_clear - frees all groups, and leaves the cursors at their ends; does not touch the entries. */
+/* prefixes_clear - removes all prefixes, freeing them through the `discarded` list, and ends the
+ * iteration of every open cursor.  The caller's per-subject entries are not touched. */
 void prefixes_clear(struct prefixes *, struct discarded **);
 
 /* prefixes_find - the group of a prefix; NULL: no subject has it. */

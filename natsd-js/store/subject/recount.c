@@ -3,9 +3,13 @@
 #include "natsd-js/store/block/list.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define ROOM_LEAST 4096u /* sums that are worth the syncs of writing the index */
+/* A recount that overflows the cache writes the subject index only once this many subjects have
+ * changed, since each write costs disk syncs. */
+#define ROOM_LEAST 4096u
 #define COUNT_STEPS 3u
-#define SMALL_MESSAGES 1000u /* streams up to this size are recounted in any order */
+/* When per-subject counts are rebuilt, smaller streams go first.  A stream with at most this many
+ * messages never waits for a smaller one. */
+#define SMALL_MESSAGES 1000u
 
 /* ---- the state ---- */
 
@@ -37,7 +41,8 @@ stream_is_recounting(const struct stream *s)
 
 /* ---- memory ---- */
 
-/* More sums are in memory than the cache allows, and the index can take them. */
+/* Whether a running recount should move per-subject totals from memory to the subject index: they
+ * exceed the cache size, enough of them are unwritten, and the index works. */
 static bool
 exceeds_cache(const struct stream *s)
 {
@@ -47,7 +52,9 @@ exceeds_cache(const struct stream *s)
 	    s->sums->recount.state == RECOUNT_RUNNING && store->subjects->index != NULL && !store->subjects->failing);
 }
 
-/* Outside a turn: writes the sums counted so far to the index, unless older ones are on their way there. */
+/* Frees memory during a recount that runs outside the event loop: if the per-subject counts exceed
+ * the cache, writes them to the subject index.  Skipped while a checkpoint may still be writing
+ * older counts there. */
 static void
 make_room(struct stream *s)
 {
@@ -62,7 +69,8 @@ make_room(struct stream *s)
 
 		failed = stream_sums_cut(s, &j, 0, false) != 0;
 		if (!failed) {
-			/* Its point names no commit: not all sums are there. */
+			/* The recount is unfinished, so this batch is written with commit number 0,
+			 * which marks the stream's entries in the subject index as incomplete. */
 			struct sums_batch batch = sums_job_batch(&j, s->uid);
 
 			failed = sums_write(store->subjects->index, &batch, 1, NULL) != 0;
@@ -78,7 +86,8 @@ make_room(struct stream *s)
 	(void)subjects_trim(t, s->sums->landed);
 }
 
-/* Within turns a checkpoint writes them. */
+/* Whether the recount must pause because its per-subject counts exceed the cache.  If so, requests
+ * a checkpoint, which writes them to the index. */
 static bool
 waits_for_checkpoint(struct stream *s)
 {
@@ -93,7 +102,7 @@ waits_for_checkpoint(struct stream *s)
 
 struct counting {
 	struct block *b;
-	uint32_t next; /* number that may come next */
+	uint32_t next; /* lowest sequence not counted yet, relative to the block's first */
 	uint32_t found;
 	uint64_t bytes;
 };
@@ -138,7 +147,8 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 	return (0);
 }
 
-/* The rest of the block at once, whatever its damage. */
+/* Adds the block's remaining messages to the per-subject counts in one go, without yielding.
+ * Damaged messages are skipped and reported as lost. */
 static enum result
 count_block(struct block *b, struct err *err)
 {
@@ -150,7 +160,8 @@ count_block(struct block *b, struct err *err)
 	s->sums->recount.block = 0;
 	if (result == RESULT_OK)
 		result = block_scan(b, count_record, &c, NULL, err);
-	/* The others are reported as lost.  They were not counted, so the recount goes on. */
+	/* The scan missed some messages, so have block_verify() report them as lost.  A loss would
+	 * restart the recount, but these were never counted, so its progress is restored. */
 	if (result == RESULT_OK && c.found < b->live) {
 		struct recount progress = s->sums->recount;
 
@@ -166,7 +177,8 @@ count_block(struct block *b, struct err *err)
 	return (RESULT_OK);
 }
 
-/* Within a turn: message by message, until the slice ends. */
+/* Adds the block's messages to the per-subject counts one by one, until the slice ends.  Outside a
+ * turn, or after an error, it counts the rest of the block at once. */
 static enum result
 count_some(struct block *b, struct err *err)
 {
@@ -231,7 +243,9 @@ next_block(const struct stream *s)
 static enum result
 fail_block(struct stream *s)
 {
-	if (bounded_reads_are_late()) /* it is repeated */
+	/* The read has only timed out and will be retried, so the block does not count as
+	 * unreadable. */
+	if (bounded_reads_are_late())
 		return (RESULT_ERROR);
 	s->sums->recount.unreadable = true;
 	s->store->subjects->recounts_ended++;

@@ -18,10 +18,15 @@ struct stream_sums {
 	struct recount recount;
 	bool skip; /* during replay: the subject index has the current change already */
 
-	/* The state of the stream's entries in the subject index on disk. */
-	bool unseen;	 /* the entries have not been verified since opening */
-	bool clear;	 /* the entries are invalid; the next write replaces them all */
-	uint64_t commit; /* the entries include all changes up to this commit; 0: unreliable */
+	/* The stream's entries in the subject index on disk have not been verified since the store
+	 * was opened. */
+	bool unseen;
+	/* The stream's entries in the subject index are invalid; the next write replaces them
+	 * all. */
+	bool clear;
+	/* The subject index on disk has all of the stream's changes up to this commit; 0: its
+	 * entries are unreliable. */
+	uint64_t commit;
 	/*
 	 * The commit number of the stream's state file, as the subject index had recorded it when
 	 * the store opened.  If the state file itself has a lower number, it has lost its last
@@ -39,7 +44,8 @@ struct stream_sums {
 
 struct subject_cache { /* subject state that all streams of one struct store share */
 	struct sums *index; /* the subject index on disk; NULL: all counts stay in memory */
-	struct err why_none; /* its text is empty unless the index could not be opened */
+	/* Why the subject index could not be opened; empty text: no such failure. */
+	struct err why_none;
 	bool failing;	    /* the last write to the index failed */
 	bool renewing; /* the checkpoint thread is replacing the index; do not use it */
 	/* The stream whose index entries are being verified; 0: none is left. */
@@ -77,10 +83,16 @@ struct sums_job { /* what a checkpoint writes to the subject index for one strea
 struct subject_sum *stream_sum(struct stream *, struct str subject);
 struct subject_sum *stream_sum_get(struct stream *, struct str subject);
 /*
- * stream_sum_later - as stream_sum_get, for an append; it defers the lookup in the index.
- * store_sums_catch_up - in each turn: makes some of the deferred lookups.
- * stream_sums_catch_up - makes all those of one stream, in slices.
- * stream_sums_count - the number of subjects; it may be too high while the disk does not answer.
+ * stream_sum_later - finds or creates a subject's count in memory, for appending a message.
+ * Looking up its earlier count in the subject index on disk is deferred.  The result is as for
+ * stream_sum_get.
+ *
+ * store_sums_catch_up - makes some of the deferred lookups; call it in each turn.
+ *
+ * stream_sums_catch_up - makes all deferred lookups of one stream, in slices.
+ *
+ * stream_sums_count - the number of subjects; it may be too high while a slow disk holds up
+ * lookups.
  */
 struct subject_sum *stream_sum_later(struct stream *, struct str subject);
 void store_sums_catch_up(struct store *);
@@ -96,32 +108,45 @@ enum result stream_sums_answered(const struct stream *, struct err *);
  * During a recount, the result tells the caller to wait. */
 enum result stream_sums_ready(struct stream *, struct err *);
 /*
- * stream_sums_see - widens the stream's pattern to cover a new subject.  Its entry may be NULL.
- * stream_sums_emptied - resets the counts when all messages are removed at once.
- * stream_sums_replay - the next replayed changes belong to this commit, which the index may have
- *	already.  UINT64_MAX ends the replay.
+ * stream_sums_see - widens the wildcard pattern that covers all the stream's subjects to include a
+ * new one.  The subject's struct subject_sum may be NULL.
+ *
+ * stream_sums_emptied - resets the per-subject counts when all messages are removed at once.
+ *
+ * stream_sums_replay - names the commit whose changes are replayed next from the journal, since the
+ * subject index may include them already.  UINT64_MAX ends the replay.
  */
 void stream_sums_see(struct stream *, struct str subject, const struct subject_sum *);
 void stream_sums_emptied(struct stream *);
 void stream_sums_replay(struct stream *, uint64_t commit);
 /*
- * stream_sums_erase - has a subject's text removed from the pattern and the index, after its last
- *	message was erased.  `key` is the subject's sums_key, or STR_NONE if unknown.
- * stream_sums_are_erased - whether that is done.  After a failure, each checkpoint tries again.
+ * stream_sums_erase - has a subject's text removed from the subject index, after its last message
+ * was erased.  If the stream is now empty, it also resets the stored pattern that matches all the
+ * stream's subjects, which may contain that text.  `key` is the subject's key in the index
+ * (sums_key), or STR_NONE if unknown.
+ *
+ * stream_sums_are_erased - whether the text is gone from the index.  After a failure, each
+ * checkpoint tries again.
  */
 void stream_sums_erase(struct stream *, struct str key);
 bool stream_sums_are_erased(const struct stream *);
 void store_sums_open(struct store *);
-int stream_sums_open(struct stream *, struct err *); /* call it after state_load */
+/* stream_sums_open - connects the stream to its per-subject counts in the subject index, or has
+ * them counted anew if they are missing or outdated.  Call it after state_load.  Returns 0 or
+ * -1. */
+int stream_sums_open(struct stream *, struct err *);
 /* stream_sums_cut - captures the changed counts for a checkpoint.  `replayable`: the state file and
  * the journal together have every message that is counted.  -1: no memory. */
 int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit, bool replayable);
 /*
- * sums_job_erase - erases the job's subjects from the index, after its batch is written.
- * sums_job_set_commit - sets the checkpoint's commit in the job.
- * sums_job_batch - returns the argument for sums_write.
- * stream_sums_landed - applies the result.  The index can be rebuilt, so its failure does not fail
- *	the stream's checkpoint.
+ * sums_job_erase - wipes the subjects queued for erasure from the index; call it after sums_write.
+ *
+ * sums_job_set_commit - records the number of the commit that the checkpoint covers.
+ *
+ * sums_job_batch - returns the job's changes in the form that sums_write takes.
+ *
+ * stream_sums_landed - applies the finished job's result to the stream.  The index can be rebuilt,
+ * so a failure to write it does not fail the stream's checkpoint.
  */
 void sums_job_erase(struct sums_job *, struct sums *, uint64_t uid);
 void sums_job_set_commit(struct sums_job *, uint64_t commit);
@@ -129,7 +154,9 @@ struct sums_batch sums_job_batch(struct sums_job *, uint64_t uid);
 void stream_sums_landed(struct stream *, const struct sums_job *, bool index_failed, bool job_failed);
 void sums_job_free(struct sums_job *);
 void store_sums_trim(struct store *); /* starts evicting the subjects that exceed the cache */
-void store_sums_tend(struct store *); /* in each turn: one slice of the eviction */
+/* store_sums_tend - evicts per-subject message counts from memory for one slice, if some stream's
+ * cache of them is to shrink.  Called in each turn. */
+void store_sums_tend(struct store *);
 /* store_sums_renewal - work for the idle checkpoint thread that replaces an unusable index, or
  * NULL. */
 struct errand *store_sums_renewal(struct store *);

@@ -532,8 +532,9 @@ base_file_bytes(const struct sums_base *b)
 
 /* ---- opening ---- */
 
-/* Fills the Bloom filter, and verifies that a search finds every entry.  `digest`, the XOR of all
- * entries' checksums, also exposes pages that are intact but outdated. */
+/* Adds the keys of all per-subject entries in the LMDB file to the Bloom filter.  Returns false if
+ * the file is damaged: a lookup by key must find every entry, and the XOR of the entries' checksums
+ * must equal `digest`.  The second test also detects pages that are intact but outdated. */
 static bool
 load_sums(struct base_view *v, uint64_t digest)
 {
@@ -563,7 +564,8 @@ read_contents(struct sums_base *b, struct base_view *v)
 	MDB_stat st;
 
 	if (error == 0 && value.mv_size > sizeof(b->head) + 8)
-		return (MDB_VERSION_MISMATCH); /* only an earlier release writes a longer head */
+		/* A longer header record means that the file has an earlier release's format. */
+		return (MDB_VERSION_MISMATCH);
 	if (error == 0)
 		error = value_read(&key, &value, b->head, HEAD_RUN + (value.mv_size > sizeof(b->head)));
 	else if (mdb_stat(v->txn, v->points, &st) == 0 && st.ms_entries == 1)
@@ -698,7 +700,8 @@ base_successor(struct sums_base *old, struct err *err)
 		(void)disk_unlink(b->disk, DISK_ROOT, DATA ".damaged");
 		base_publish(b);
 		b->is_good = old->is_good;
-		/* Otherwise closing `old` would delete the file LIVES, which counts crashes. */
+		/* Closing an index that is not marked good deletes the file that counts crashes
+		 * (LIVES).  The new index carries that count on, so mark `old` as good. */
 		old->is_good = true;
 		return (b);
 	}
