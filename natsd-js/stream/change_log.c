@@ -1,6 +1,5 @@
-/*
- * The log of a stream that is only in the store's journal.
- */
+/* The change_log.h operations for a stream that is not a replica in a cluster.  Its changes go
+ * straight to the store's journal. */
 #include "config.h"
 
 #include "natsd-js/stream/js_stream.h"
@@ -17,7 +16,8 @@ last_seq(const struct js_stream *s)
 	return (stream_last_seq(s->stored));
 }
 
-/* Among several servers, a stream without an assignment is out of service. */
+/* The status of a stream that has no assignment.  It expires messages only on a standalone server;
+ * in a cluster such a stream is out of service. */
 static struct log_status
 status(const struct js_stream *s)
 {

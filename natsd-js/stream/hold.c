@@ -19,9 +19,9 @@ has_paused(const struct js_stream *s)
 	return (!s->hold.active && s->js->turns - s->hold.last_turn > PAUSE_TURNS);
 }
 
-/* Whether the request must wait before it locks the stream, because earlier requests have locked it
- * back to back for too long.  The pause lets other work run, such as queued long reads (rq->slow),
- * so those never wait for it. */
+/* Whether the request must wait a few turns before it locks the stream, because earlier requests
+ * have locked it back to back for too long.  Queued long reads (rq->slow) are exempt, since they
+ * are among the work that this pause is meant to let run. */
 static bool
 awaits_pause(const struct request *rq)
 {

@@ -39,27 +39,31 @@ struct js_stream {
 	struct stream_config *claimed;
 	char *offline;	 /* why the stream is offline and can only be deleted; NULL: in service */
 
-	/* Durable state.  Like messages, sources and consumers, it is also in Raft logs, snapshots
-	 * and backups. */
+	/* `config` and `last` are durable: they are stored on disk, and included in Raft logs,
+	 * snapshots and backups. */
 	struct stream_config *config;
 	struct last_message last;
 
 	/* Derived from the configuration. */
 	struct stream_limits limits;
-	struct transform *transform, *republish; /* NULL: none */
+	/* The compiled subject mappings of the settings subject_transform and republish; NULL: not
+	 * set. */
+	struct transform *transform, *republish;
 	struct str ack_head; /* the constant start of a publish acknowledgement's JSON */
 	struct endpoint *endpoints;
 	struct filter_entry *subjects; /* its entries in js_account.subjects */
 
 	/*
-	 * State of the work in progress.  Only tasks, open batches and schedules survive a restart.
+	 * The following members describe the stream's work in progress.  Of that, only background
+	 * tasks, open batches and message schedules survive a restart.
 	 */
 	uint64_t commit;     /* number of the lane's last commit that concerns this stream */
-	/* The lane numbers its output in portions (lane.part).  This is the last portion with
-	 * output of this stream that waits for a commit.  To keep the order, later output may skip
-	 * its own wait only once that portion has been sent. */
+	/* Number (lane.part) of the last batch of output in which this stream has output that waits
+	 * for a commit.  Until that batch is sent, none of the stream's output may be sent ahead of
+	 * its commit, since it would overtake that batch. */
 	uint64_t part;
-	/* The first sequence stored by the open commit and by the one in flight, at index commit %
+	/* For the commit being filled and the one being written: its number, and the sequence of
+	 * the first message that it adds to this stream.  Indexed by the commit's number modulo
 	 * 2. */
 	struct first_stored {
 		uint64_t commit, seq;
@@ -68,7 +72,9 @@ struct js_stream {
 	 * commit % 2. */
 	struct fresh_gap {
 		uint64_t commit, first, last;
-		uint64_t subjects; /* one bit for the hash of each removed message's subject */
+		/* A 64-bit Bloom filter of the removed messages' subjects: each sets bit (hash %
+		 * 64).  A removal whose subject is not known sets all bits. */
+		uint64_t subjects;
 	} recent_removals[2];
 	/* The stream's size as last added to its account's and lane's totals. */
 	uint64_t used_bytes;
@@ -83,7 +89,8 @@ struct js_stream {
 	 * monotonic time. */
 	int64_t ids_unreadable_until;
 
-	/* Where the stream's changes are logged, and its replication state. */
+	/* The functions that log the stream's changes, in the store's journal or in a Raft log
+	 * (change_log.h). */
 	const struct stream_log_ops *log;
 	/* Usually NULL.  Called before a message, removal or update, which fails unless it returns
 	 * RESULT_OK. */
@@ -108,16 +115,16 @@ struct js_stream {
 	/* When a consumer of an interest stream gives up its subjects, the messages that only it
 	 * needed are removed.  This is the number of the last Raft proposal for such removals. */
 	uint64_t withdrawal;
-	/* When a consumer of an interest stream gives up its subjects, the messages that only it
-	 * needed are removed.  Until this monotonic time, any scan for unneeded messages is taken
-	 * to be part of that cleanup. */
+	/* When a consumer of an interest stream gives up subjects, a scan removes the messages that
+	 * only it needed.  Scans do not record why they were started, so until this monotonic time
+	 * any pending scan is assumed to be that one. */
 	int64_t withdrawal_until;
 
 	struct request_queues requests;
 	struct hold hold; /* set while one request keeps the stream unchanged (hold.h) */
-	/* Requests that name a stream before it exists wait in the account's queue.  To stay in
-	 * order, this stream's requests join that queue too, until its `taken` count reaches this
-	 * value. */
+	/* Requests that name a stream before it exists wait in the account's queue, and later
+	 * requests for the stream must queue behind them.  This is the position of the stream's
+	 * last request in that queue, counting all requests ever queued there. */
 	uint64_t parked_with_account;
 
 	/* Unfinished long operations (task.h), and those that wait for a disk fault to end. */
@@ -129,7 +136,9 @@ struct js_stream {
 	 * may lack (api/stored_feature.h). */
 	unsigned labels;
 	struct stream_loading *loading; /* NULL unless its consumers are being loaded or unloaded */
-	unsigned frozen; /* number of backups that are saving its consumers; requests wait */
+	/* The number of backups that are saving the state of the stream's consumers.  Unless it is
+	 * 0, the stream's requests and consumers wait. */
+	unsigned frozen;
 	bool suspect; /* the stream is blamed for an earlier crash of natsd-js */
 	bool has_logged_refusal; /* its refusal of a server-generated message has been logged */
 	bool has_overflowed;  /* its eviction of messages on a full disk has been logged */
@@ -137,8 +146,12 @@ struct js_stream {
 
 	/* The latest eviction: a removal of old messages because the disk is full (overflow.h). */
 	struct {
-		uint64_t below;	   /* messages below this sequence are evicted; 0: none yet */
-		uint64_t proposal; /* number of the purge's Raft proposal */
+		/* Messages below this sequence are removed because the disk is full; 0: none
+		 * yet. */
+		uint64_t below;
+		/* Number of the Raft proposal that last purged old messages because the disk was
+		 * full. */
+		uint64_t proposal;
 		/* On a follower: the stream's max_bytes when it asked the leader to remove old
 		 * messages. */
 		uint64_t limit;
@@ -149,7 +162,8 @@ struct js_stream {
 	int64_t ids_shed_at; /* when the log last said that a full disk shortens its duplicate window; 0: never */
 
 	struct name_list batches[2]; /* open batches, by enum batch_kind (batch/batch.h) */
-	/* While an atomic batch is stored: commit room for its remaining messages. */
+	/* While an atomic batch is being stored: the journal bytes that its remaining messages need
+	 * in the open commit.  Otherwise 0. */
 	size_t batch_bytes;
 	/* The sequence after the last message of the atomic batch being stored.  0 once background
 	 * tasks are queued to apply the batch's roll-ups and limits. */
@@ -180,7 +194,8 @@ struct js_stream {
 	/* Notices of stored and removed messages that not all consumers have processed yet
 	 * (consumer_news.c); may be NULL. */
 	struct news *news;
-	/* The number that the next notice in `news` gets; they are numbered consecutively. */
+	/* The serial number for the next queued notice that tells consumers of stored or removed
+	 * messages. */
 	uint64_t news_end;
 	/* Deleted consumers whose deliveries are still being removed from the store. */
 	LIST_HEAD(, forgotten) forgotten;
@@ -205,8 +220,8 @@ struct js_stream *api_stream(struct api_call *);
 /* js_walk_children - callback for name_walk: an account's streams, or a stream's consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
-/* js_stream_is_blocked - whether the stream is replicated, and stopped at a removal by a disk
- * fault. */
+/* js_stream_is_blocked - whether the stream is replicated, and waits to retry a removal of messages
+ * that failed because of a disk fault. */
 static inline bool
 js_stream_is_blocked(const struct js_stream *s)
 {
@@ -240,7 +255,8 @@ js_stream_thaw(struct js_stream *s)
 	js_signal(s->js, WAIT_STREAM);
 }
 
-/* js_stream_ready - whether a change of that size may begin. */
+/* js_stream_ready - RESULT_OK if the stream may be changed now.  WAIT_STREAM: it is busy.
+ * WAIT_ROOM: its lane has no room for `bytes` more. */
 static inline enum result
 js_stream_ready(struct js_stream *s, size_t bytes)
 {
@@ -270,7 +286,9 @@ js_stream_is_stalled(const struct js_stream *s)
  * js_stream_bar_bypass - allows the stream no bypass until the output queued so far has been sent.
  */
 struct stream_bypass {
-	struct js_stream *stream; /* NULL: no bypass; the output waits for the commit */
+	/* The stream whose output is sent without waiting for the file store's commit; NULL: the
+	 * output waits as usual. */
+	struct js_stream *stream;
 	uint64_t commit, part;
 };
 struct stream_bypass js_stream_begin_bypass(struct js_stream *);
@@ -329,8 +347,8 @@ void js_stream_unload(struct js_stream *);
 enum result js_stream_prepare_unload(struct js_stream *, bool ends);
 void js_stream_set_standby(struct js_stream *, bool);
 
-/* js_stream_restored - announces a stream just loaded from a backup as created, with the open
- * commit. */
+/* js_stream_restored - call it after restoring a stream from a backup.  Queues the "stream created"
+ * advisory, which is sent after the current commit. */
 void js_stream_restored(struct js_stream *);
 
 /* js_stream_store_config - stores the configuration for js_stream_load.  Returns stream_put's

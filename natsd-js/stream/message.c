@@ -252,9 +252,10 @@ message_apply(struct proposal *p)
 			task_enforce_limits(s, &m->subject);
 	}
 	/* A Nats-Rollup header removes the older messages of the subject, or of the stream.  If
-	 * `covered`, a queued task does that later, by reading the stored messages' headers.  The
-	 * task misses a `skipped` message, which is not stored because no consumer wants its
-	 * subject.  So its roll-up of the stream is done here; its own subject has no messages. */
+	 * `covered`, a queued task does that later, by reading the stored messages' headers.  But a
+	 * `skipped` message is not stored, because no consumer wants its subject, so the task would
+	 * miss it.  If such a message rolls up the whole stream, that is done here.  If it rolls up
+	 * only its subject, there is nothing to remove. */
 	if (pm->rollup == ROLLUP_SUBJECT && !covered)
 		purge_subject(s, m, m->subject);
 	else if (pm->rollup == ROLLUP_ALL && (!covered || pm->skipped))

@@ -8,7 +8,8 @@
 /* After a stream has failed to free space on a full disk, it waits this long before it tries again,
  * since each attempt visits all its block files. */
 #define JUDGE_NS (50 * NS_PER_MS)
-/* For so long after a publish a leader evicts for a follower with a full disk, which asks once a second. */
+/* A follower with a full disk asks the leader once a second to remove the stream's oldest messages.
+ * The leader agrees only if the stream has had a publish within this time. */
 #define RECEIVING_NS (1500 * NS_PER_MS)
 /* Least interval between warnings that a full disk has shortened a stream's duplicate window. */
 #define WARN_NS (600 * NS_PER_S)
@@ -137,10 +138,9 @@ shed_ids(struct lane *files, bool spares_messages)
 }
 
 /*
- * A running backup keeps the files of removed messages on disk.  Aborts the stream's backups, and
- * returns true, if that frees at least one block.  `shortfall` is the bytes that the disk lacks.
- * Publishes alone cause less than a block of it, so with more, another program has filled the disk,
- * and the backups are spared.
+ * Aborts the stream's running backups, and returns true, if they keep at least a block's worth of
+ * removed messages on disk.  Does nothing if `shortfall`, the bytes that the disk lacks, is a block
+ * or more: publishes alone never cause that much, so another program has filled the disk.
  */
 static bool
 end_backups(struct js_stream *s, uint64_t shortfall)

@@ -1,14 +1,19 @@
 /*
- * overflow - what gives way when a message arrives for a full disk.
+ * overflow - frees space when a message arrives and the disk is full.  It tries these steps in
+ * order:
  *
- * First go the oldest ids of removed messages, of any stream.  Then only the stream that receives the message gives something up:
+ * 1. Forget the oldest deduplication ids of removed messages, in any stream.
  *
- *	a backup	that keeps its removed messages on the disk is ended, if they are what the store lacks;
- *	its messages	are *evicted*, the oldest first, if it has limits retention and `discard: old`, and its own blocks take more than
- *			max_bytes.  Limits count bytes as nats-server does, and small messages take more than that.  It loses no more than
- *			that excess, and nothing unless the excess would make room.
+ * 2. Abort the receiving stream's backups, if the removed messages that they keep on disk take the
+ * missing space.
  *
- * Otherwise the message is refused.  A follower decides by its own disk, and asks its leader to remove the messages on all replicas.
+ * 3. Remove ("evict") the receiving stream's oldest messages, if it has limits retention and
+ * `discard: old`, and its block files exceed max_bytes.  They can, because limits count bytes as
+ * nats-server does, and small messages take more than that on disk.  At most the excess is evicted,
+ * and nothing unless that would make room.
+ *
+ * If no step helps, the message is refused.  A follower whose disk is full asks its leader to evict
+ * the messages on all replicas.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H

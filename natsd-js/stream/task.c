@@ -294,7 +294,7 @@ feature_of(enum task_kind kind)
 	case TASK_LIMITS:
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
-	case TASK_ROLL_UPS: /* if the task is dropped, superseded messages stay */
+	case TASK_ROLL_UPS: /* if the task is dropped, the rolled-up messages merely stay */
 	case TASK_REQUEUE: /* if the task is dropped, the deliveries still time out */
 		break;
 	case TASK_START:
@@ -433,7 +433,7 @@ on_unblock(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, unblock_timer);
 
-	/* Let the queued tasks finish first, since one may have begun. */
+	/* Let the queued tasks finish before the blocked ones: the first may be half done. */
 	if (!STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) {
 		timer_resume(&s->lane->background, timer, WAIT_STREAM, s->js->now);
 	} else {

@@ -1,10 +1,11 @@
 /*
- * task - removals that may take more than one commit: a purge, an erasure, lowered limits, a sweep
- * of an interest stream.  Also the search for a new consumer's first message, the end of a reset, and the
- * redeliveries to a new deliver subject.
+ * task - work on a stream that may take more than one commit: a purge, erasing a message, applying
+ * lowered limits, or removing the messages that no consumer of an interest stream needs.  For a
+ * consumer: finding its first message, finishing a reset, or queueing redeliveries after its
+ * deliver subject has changed.
  *
- * Most are finished at once.  The rest of a long one is stored with the stream and done in slices, so
- * it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
+ * Most tasks finish at once.  The rest of a long one is stored with the stream and done in slices,
+ * so it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
  */
 #ifndef NATSD_JS_STREAM_TASK_H
 #define NATSD_JS_STREAM_TASK_H
@@ -36,7 +37,8 @@ bool task_extend_sweep(struct js_stream *, uint64_t seq);
  * meanwhile. */
 void task_find_start(struct js_consumer *);
 
-/* task_finish_reset - drops the consumer's deliveries; it makes no new ones meanwhile. */
+/* task_finish_reset - starts a background task that drops the consumer's unacknowledged deliveries
+ * from before its reset.  The consumer delivers nothing until that is done. */
 void task_finish_reset(struct js_consumer *);
 
 /* task_requeue - queues all unacknowledged messages of a push consumer for redelivery.  The
@@ -47,8 +49,9 @@ void task_requeue(struct js_consumer *);
  * replies to the request when it ends. */
 bool task_defers_reply(struct api_call *);
 
-/* removal_defers_reply - as task_defers_reply, but always true for a replicated stream, which
- * replies when its Raft log has applied the removal. */
+/* removal_defers_reply - whether the reply to a purge or message deletion is sent later: when its
+ * background task ends or, for a replicated stream, when the removal is applied from the Raft
+ * log. */
 bool removal_defers_reply(struct api_call *);
 
 /* tasks_admit_removal - whether the stream is idle, or busy only with tasks that a disk fault
@@ -57,12 +60,18 @@ bool tasks_admit_removal(const struct js_stream *);
 
 /*
  * A task that fails by a disk fault is *blocked*, and is retried twice a second (task_blocked.c).
+ *
  * removal_may_succeed_later - whether a removal's error is such a fault.
+ *
  * disk_retry_soon - schedules a WAIT_READ signal, since no event marks the end of such a fault.
+ *
  * removal_await_disk - does that, and returns WAIT_READ.
+ *
  * tasks_block_subject - whether a blocked task forbids new messages on this subject.
- * tasks_block_limits - whether one forbids expiry and deletion, which would let a message stay that
- *	the limits have already displaced.
+ *
+ * tasks_block_limits - whether a task that enforces the stream's limits is blocked.  No message may
+ * expire or be deleted then: that would make room for an old message that the task should remove.
+ *
  * tasks_block_message - whether a blocked task may have to remove this stored message.
  */
 #define TASKS_BLOCKED_TEXT "older messages cannot be removed until the stream's files work again"
@@ -74,9 +83,9 @@ bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
 /*
- * tasks_purge_bytes - a message that cancels a scheduled message, but is not stored itself, needs a
- * stored purge task.  Returns that task's size; 0 for any other message.  The sum for one commit
- * must stay within TASKS_PURGE_BYTES_MAX.
+ * tasks_purge_bytes - the stored size of the purge task that a published message needs, or 0.  It
+ * needs one only if it cancels a message schedule and, for lack of consumer interest, is not stored
+ * itself.  The sum for one commit must stay within TASKS_PURGE_BYTES_MAX.
  */
 #define TASKS_PURGE_BYTES_MAX ((size_t)STORE_SLACK_BYTES)
 size_t tasks_purge_bytes(const struct proposed_message *);
