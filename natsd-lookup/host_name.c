@@ -6,8 +6,9 @@
 #include "natsd-lookup/sources.h"
 
 /*
- * glibc sends the questions for IPv4 and IPv6 over one TCP connection, and gives up if the name
- * server closes it after the first answer.  So after a temporary failure each is asked alone.
+ * Looks up a host name, and returns 0 or a getaddrinfo error.  After a temporary failure, IPv4 and
+ * IPv6 are tried separately: glibc sends both queries over one TCP connection, and gives up if the
+ * name server closes it after the first answer.
  */
 static int
 resolve(const char *name, struct addrinfo **found)
@@ -31,7 +32,9 @@ host_resolve(const char *name, struct buf *out, struct err *e)
 	struct addrinfo *found;
 	int error = resolve(name, &found);
 
-	if (error != 0 && sources_is_own_name(name)) /* no name stands for the loopback addresses */
+	/* Our own host name falls back to the loopback addresses, which getaddrinfo returns for
+	 * NULL. */
+	if (error != 0 && sources_is_own_name(name))
 		error = getaddrinfo(NULL, "0", &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &found);
 	if (error != 0) {
 		err_set(e, "lookup %s: %s", name, gai_strerror(error));

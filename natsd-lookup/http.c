@@ -22,7 +22,8 @@ struct transfer {
 
 /* ---- proxies ---- */
 
-/* Go reads both spellings and prefers the upper case; libcurl is given the lower case. */
+/* Returns the value of a proxy environment variable, or "".  As in nats-server, the upper-case name
+ * takes precedence over the lower-case one. */
 static const char *
 proxy_variable(const char *upper, const char *lower)
 {
@@ -39,7 +40,8 @@ set_variable(const char *name, const char *value)
 	return (setenv(name, value, 1)); /* NOLINT(concurrency-mt-unsafe): there is no thread yet */
 }
 
-/* libcurl knows neither "*.domain" nor "host:port"; the latter then stands for every port. */
+/* Converts a no_proxy entry to a form that libcurl accepts: "*.domain" becomes ".domain", and
+ * "host:port" becomes "host", which matches every port. */
 static struct str
 plain_exception(struct str entry)
 {
@@ -93,7 +95,8 @@ http_end(void)
 
 /* ---- TLS ---- */
 
-/* Otherwise the SSL_CTX that libcurl shows us is not of our library. */
+/* Whether libcurl uses the same major version of OpenSSL as we do.  Only then can we work on the
+ * SSL_CTX that it passes us. */
 static bool
 curl_shares_openssl(void)
 {
@@ -102,7 +105,8 @@ curl_shares_openssl(void)
 	return (str_starts(str_of(theirs), STR("OpenSSL/" OPENSSL_MSTR(OPENSSL_VERSION_MAJOR) ".")));
 }
 
-/* Of the URL that is being fetched now, which a redirect changes.  "": no memory. */
+/* Writes to `out` the host of the URL that curl is fetching now, after any redirects; "" if memory
+ * runs out. */
 static void
 current_host(CURL *curl, char out[HOST_MAX])
 {
@@ -121,7 +125,9 @@ current_host(CURL *curl, char out[HOST_MAX])
 	curl_url_cleanup(parts);
 }
 
-/* libcurl sends the name of a server or an https proxy in the handshake, but never an address. */
+/* OpenSSL's callback to verify the certificate of a server or https proxy.  The expected name is
+ * the SNI name that libcurl sent.  For an IP address libcurl sends none, so the transfer's current
+ * host is used. */
 static int
 on_verify(X509_STORE_CTX *store, void *arg)
 {
@@ -151,7 +157,8 @@ on_tls(CURL *curl, void *ctx, void *arg)
 
 #define SET(t, option, value) (curl_easy_setopt((t)->curl, CURLOPT_##option, value) == CURLE_OK)
 
-/* libcurl's own authorities are switched off, since on_verify() decides. */
+/* Sets up TLS for an HTTP transfer.  libcurl's default CA certificates are disabled, since our
+ * callback on_verify() checks the server's certificate. */
 static bool
 set_tls(struct transfer *t)
 {
@@ -202,7 +209,8 @@ set_request(struct transfer *t, const struct lookup_msg *rq)
 	    (rq->data.n == 0 || set_post(t, rq->data)));
 }
 
-/* A name that fails for both kinds of address may resolve for one; see host_name.c. */
+/* Runs the HTTP transfer.  If the host name does not resolve, retries with IPv4 only, since glibc's
+ * combined IPv4 and IPv6 lookup fails with some name servers (host_name.c). */
 static CURLcode
 perform(struct transfer *t)
 {

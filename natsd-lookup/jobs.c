@@ -17,13 +17,14 @@
 struct job {
 	LIST_ENTRY(job) link;
 	struct jobs *all;
-	void *client; /* NULL: it has its answer */
+	void *client; /* who gets the answer; NULL: a timeout was already reported to it */
 	struct lookup_msg request;
 	struct https *https;
 	struct event *deadline;
 	pthread_t thread;
 
-	/* The thread writes these, and `ended` last. */
+	/* The result of the lookup.  The job's thread writes outcome, data and why, and then sets
+	 * `ended`, after which the event loop may read them. */
 	enum lookup_type outcome;
 	struct buf data;
 	struct err why;
@@ -43,7 +44,8 @@ struct jobs {
 
 /* ---- answers ---- */
 
-/* A reason may quote what another server sent. */
+/* Replies that a lookup has failed.  Unprintable bytes in `why` are replaced, since it may quote a
+ * remote server. */
 static void
 answer_failure(struct jobs *all, void *client, uint64_t id, enum lookup_type type, const char *why)
 {
