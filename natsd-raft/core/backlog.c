@@ -23,7 +23,8 @@ size_of(const struct raft_arrival *a)
 	return (sizeof(struct raft_waiting) + a->append.items.n + a->reply.n);
 }
 
-/* An entry beyond the window always waits, so that the caller first sizes the reserve for it. */
+/* Whether the entry may go to the log at once instead of being queued.  One larger than
+ * space_window() is always queued, so that the disk reserve can be enlarged for it first. */
 bool
 backlog_lets_pass(const struct raft *g, const struct wire_append *a)
 {
@@ -50,7 +51,8 @@ backlog_add(struct raft *g, const struct raft_arrival *a)
 	g->host->backlog_bytes += size_of(a);
 }
 
-/* The group goes to the end of the line.  The caller frees the result. */
+/* Dequeues the first entry of the group's backlog; the caller frees it.  If more remain, the group
+ * moves to the end of host->backlogged, so that groups take turns. */
 static struct raft_waiting *
 remove_first(struct raft *g)
 {
@@ -103,7 +105,8 @@ backlog_is_ready(const struct raft_host *h)
 	return (!TAILQ_EMPTY(&h->backlogged) && rule_for_first(TAILQ_FIRST(&h->backlogged)) != SPACE_WAIT);
 }
 
-/* A follower gets a refused append too, since it may hold that entry already. */
+/* Handles the waiting entries for which disk space can now be granted or refused.  On a refusal a
+ * leader resigns.  A follower processes the append anyway, since it may hold that entry already. */
 void
 backlog_run(struct raft_host *h)
 {

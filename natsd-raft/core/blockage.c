@@ -1,25 +1,27 @@
 /*
- * A leader whose majority has no disk space for an entry that is already in the log.
+ * Handles a log entry that cannot be committed because too many members have no disk space for it.
  *
  * That entry blocks all later ones, including the purge that would make room.  So the leader ends
  * its term, and it and its followers *cut* their logs: they remove that entry and all after it.
- * The leader does so only if it knows that the entry was never committed, and so never acknowledged:
  *
- *	an entry of its own term	is beyond its commit index;
- *	one of an earlier term		is also missing on a majority of members that have lost no data.
- *					Those could just as well have elected a leader without it.
+ * The leader does so only if it knows that the entry was never committed, and so never
+ * acknowledged.  An entry of its own term must be beyond its commit index.  An entry of an earlier
+ * term must also be missing on a majority of the members, counting only those that have lost no
+ * data; they could just as well have elected a leader without it.
  *
- * Half of the members, such as one of two, prove nothing: one of them may have been restored from an
- * older disk, or the earlier leader may have committed without it while it was removing that member.
+ * It is not enough that exactly half of the members, such as one of two, lack the entry.  One of
+ * them may have been restored from an older disk, or the earlier leader may have been removing that
+ * member and have committed the entry without its reply.
  *
- * Otherwise the entry stays, and the group is *blocked* until it gets disk space or an absent member.
- * natsd-js then refuses the group's API requests with that reason.
+ * If the entry cannot be removed, the group is *blocked* until disk space is freed or an absent
+ * member returns.  natsd-js meanwhile refuses the group's API requests with that reason.
  */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"
 
-/* How long a refusal must last, since a compaction may end it.  A follower retries each second. */
+/* How long a follower must keep refusing an entry before the leader treats the log as blocked,
+ * since a compaction may still make room for it.  A follower retries each second. */
 #define REFUSAL_MS 800
 
 static bool
@@ -45,7 +47,9 @@ majority_lacks(const struct raft *g, const struct wire_members *members, uint64_
 	return (lacking > MAX(members->size, members->count) / 2);
 }
 
-/* Members that an operator has since removed without a majority may have committed the entry. */
+/* Whether the entry is certain never to have been committed.  One of an earlier term must be
+ * missing on a majority both of the present members and of the members at that time, since servers
+ * that an operator has since removed by force may have committed it. */
 static bool
 was_never_committed(const struct raft *g, uint64_t index)
 {
@@ -97,7 +101,9 @@ blockage_note_peer_full(struct raft *g, struct raft_peer *p, const struct wire_s
 		p->refusal.since = g->host->now;
 	p->refusal.index = s->index;
 	p->refusal.in_doubt = s->value != 0;
-	if (s->index <= g->commit) { /* a snapshot takes the follower past a committed entry */
+	/* The entry for which the follower has no room is already committed, so a snapshot can be
+	 * sent in its place. */
+	if (s->index <= g->commit) {
 		g->lead.snapshot_wanted |= s->index > g->snapshot->at.index;
 		return;
 	}

@@ -1,4 +1,5 @@
-/* What holds for a group after each flush.  Builds with kill points end at a violation. */
+/* Checks a Raft group's invariants after each raft_flush().  In builds with kill points, a
+ * violation ends the process. */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"

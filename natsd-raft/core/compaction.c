@@ -23,9 +23,9 @@ newest_index(const struct raft *g)
 }
 
 /*
- * Makes a snapshot and keeps it until the log may be compacted up to `index` (g->secured).  The
- * oldest waiting snapshot is never replaced; otherwise a limit that always lags a little would
- * never reach one.
+ * Makes a snapshot at `index`, to be installed once g->secured, the index up to which the log may
+ * be compacted, reaches it.  Two snapshots can wait, and a third replaces the newer.  If the older
+ * were replaced, a g->secured that always lags a little would never reach any.
  */
 static void
 postpone(struct raft *g, uint64_t index, struct str data)

@@ -1,6 +1,7 @@
 /*
- * What a leader may only do after a quorum has confirmed, in a new round of heartbeats, that it
- * still leads: give a read index, and declare the log of a member in doubt complete.
+ * A leader confirms, by a quorum's replies to a new round of heartbeats, that it still leads.  It
+ * must do so before it gives out a read index, and before it tells a member that may have lost log
+ * entries that its log is complete again.
  */
 #include "config.h"
 
@@ -31,7 +32,8 @@ raft_read(struct raft *g, uint64_t token)
 	if (g->role != RAFT_LEADER)
 		return;
 	r.round = new_round(g);
-	(void)buf_add(&g->lead.reads, &r, sizeof(r)); /* at the limit the caller times out */
+	/* If the list is full, the read gets no answer and its requester times out. */
+	(void)buf_add(&g->lead.reads, &r, sizeof(r));
 }
 
 void
@@ -55,7 +57,9 @@ answer_reads(struct raft *g)
 	buf_drop_front(&g->lead.reads, at);
 }
 
-/* If we still lead, whatever the peer acknowledged and others rely on is in our log now. */
+/* On the leader: handles a peer's report that it may have lost entries.  The peer is trusted again
+ * once it has our log up to the present end, and a new heartbeat round has confirmed that we still
+ * lead.  That proves that this log has every committed entry that the peer acknowledged. */
 void
 confirm_doubt(struct raft *g, struct raft_peer *p)
 {
@@ -66,8 +70,10 @@ confirm_doubt(struct raft *g, struct raft_peer *p)
 }
 
 /*
- * Half of an even number of members share one with each majority, so they too show that no later leader exists.  While
- * a change is open the earlier members may elect one, so this then holds only for the server that it adds.
+ * Whether at least half of the members have confirmed our leadership since `doubted` reported that
+ * it may have lost entries.  Half is enough to rule out a newer leader, since it overlaps every
+ * majority.  While a membership change is uncommitted, the previous members could elect a leader
+ * too, so half is then enough only if that change adds `doubted`.
  */
 static bool
 half_has_answered(const struct raft *g, const struct raft_peer *doubted)
@@ -95,6 +101,9 @@ confirm_flush(struct raft *g)
 		    (!members_agree(g, answered, p->vouch_round) && !half_has_answered(g, p)))
 			continue;
 		remote_signal(g, p, (struct wire_signal){ .type = SIGNAL_VOUCH, .index = p->goal });
-		p->vouch_round = new_round(g); /* its reply shows whether the signal arrived */
+		/* SIGNAL_VOUCH, which tells the peer that it has recovered all lost entries, may
+		 * not arrive.  Start a new heartbeat round, and repeat the signal if the peer's
+		 * reply still reports a possible loss. */
+		p->vouch_round = new_round(g);
 	}
 }

@@ -14,8 +14,9 @@
 #define VOTING_MS 300	/* extra wait for the disk syncs of a real election */
 #define FOUNDING_MS 300 /* time for a server with a log to object to a new meta group */
 #define DOUBLINGS_MAX 5u
-/* Retries back off less while the meta group does not know all its servers, because it cannot
- * notice an unknown server starting. */
+/* Most doublings of the delay between election attempts while the meta group does not know all its
+ * servers.  It is lower than DOUBLINGS_MAX, because only a new attempt can discover that an unknown
+ * server has started. */
 #define DOUBLINGS_OPEN 3u
 
 void
@@ -208,9 +209,9 @@ raft_campaign(struct raft *g)
 }
 
 /*
- * Whether the group has lost its leader and enough members run to elect another.  A peer that has
- * never sent a keep-alive, such as a nats-server, has no name here and is judged by its last
- * message in this group.
+ * Whether the group has lost its leader and enough members are running to elect another.
+ * Keep-alives show whether a peer is running.  A peer that has never sent one (its remote->name is
+ * empty), such as a nats-server, is judged by the time of its last message in this group.
  */
 bool
 raft_may_elect_another(const struct raft *g)
@@ -291,7 +292,9 @@ election_vote(struct raft *g, const struct raft_message *m)
 	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term)
 		return;
 	p->vote = support_of(g, &v);
-	/* A nats-server that refuses has the better log and campaigns within a second. */
+	/* A nats-server that refuses its vote has a better log than ours, and campaigns within a
+	 * second.  To let it win, do not count nats-servers as granting our pre-votes for that
+	 * long. */
 	if (p->vote == SUPPORT_NONE && !remote_is_up(p))
 		g->election.presume_consent_from = g->host->now + HEARTBEAT_MS;
 	election_count(g);

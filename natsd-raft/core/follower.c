@@ -122,9 +122,10 @@ follower_end_doubt(struct raft *g)
 }
 
 /*
- * Clears `doubt` (entries may have been lost) once we hold the leader's log as it was at some time
- * after our start.  No quorum has to confirm the leader: our term is intact, so we follow no
- * deposed one, and it has every acknowledged entry that matters.
+ * Clears the mark that this server may have lost entries (`doubt`), once our log reaches the point
+ * where the leader's ended at some time after our start.  Asks the leader for that point if need
+ * be.  No quorum has to confirm the leader: we have not lost our term, so it is no older than any
+ * leader whose entries we acknowledged, and has all of those that can be committed.
  */
 static void
 end_doubt_if_refilled(struct raft *g, struct raft_peer *leader)
@@ -242,8 +243,10 @@ ask_snapshot(struct raft *g, struct str to)
 	    wire_ack_encode(bytes, &request));
 }
 
-/* Handles the reply to ask_snapshot().  A member that still lacks messages (`incomplete`) was not
- * counted as a copy of its entries, so it may discard them for the snapshot. */
+/* Handles the snapshot that the leader sends in reply to ask_snapshot().  If natsd-js has yet to
+ * fetch the messages of an earlier snapshot (`incomplete`), the new one is installed even if our
+ * log has its entries.  Dropping them is safe, since the group does not rely on such a member to
+ * keep messages. */
 void
 follower_snapshot(struct raft *g, const struct raft_message *m)
 {
@@ -338,7 +341,9 @@ take_broadcast(struct raft *g, const struct wire_append *a, struct str reply, bo
 		shorten_log(g, a, reply);
 		return;
 	}
-	/* Ask before the log is full, so that the leader need not hold messages back for us. */
+	/* While natsd-js is still fetching the messages that our snapshot covers, only a newer
+	 * snapshot from the leader can shorten our log.  Ask for one when the log is half full,
+	 * since a full log may make the leader hold back new messages. */
 	if (g->incomplete && space_is_half_used(g))
 		ask_snapshot(g, reply);
 	if (!store(g, a)) {
@@ -346,7 +351,8 @@ take_broadcast(struct raft *g, const struct wire_append *a, struct str reply, bo
 			ask_catchup(g, a, reply);
 		return;
 	}
-	/* Either the append was delayed, or the leader lacks committed entries. */
+	/* The append ends before our commit index: either it was delayed, or the leader lacks
+	 * committed entries.  To find out which, ask a natsd leader where its log ends. */
 	if (end_of(a).index < g->commit) {
 		if (native)
 			remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->commit });
@@ -392,8 +398,8 @@ fall_asleep(struct raft *g, uint64_t last)
 	if (g->log.last.term != g->term || g->log.last.index != last || g->doubt)
 		return;
 	g->commit = last;
-	/* The log may be compacted: the leader stops its heartbeats only when all members have
-	 * `last`. */
+	/* Allow compaction up to index `last`.  No member still needs those entries, since a leader
+	 * lets an idle group sleep only when all members have them. */
 	compaction_secure(g, last);
 	state_write_commit(g);
 	wheel_stop(g->host->timers, &g->timer);

@@ -109,8 +109,9 @@ history_add_credentials(struct raft *g, struct str append)
 
 /* ---- without a leader ---- */
 
-/* A server without a leader announces its identity and members itself.  Its clients' requests also
- * reach any other connected meta group, which has to know that they are not meant for it. */
+/* While the meta group has no leader to do so, periodically broadcasts the group's random identity
+ * and its members.  API requests from our clients also reach any connected cluster that was founded
+ * separately.  The broadcast tells that cluster that they are not meant for it. */
 void
 history_announce(struct raft *g)
 {

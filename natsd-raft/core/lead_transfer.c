@@ -7,7 +7,9 @@
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define LEVEL_MS 1000 /* for the successor to become level; then the best member is taken */
+/* Time for the chosen successor to catch up with the leader's log; after that the best member is
+ * taken. */
+#define LEVEL_MS 1000
 
 static bool
 is_eligible(const struct raft *g, const struct raft_peer *p)
@@ -40,7 +42,9 @@ static void
 hand_over(struct raft *g, const struct raft_peer *to)
 {
 	leader_append_fitting(g);
-	/* A transfer would make the followers ignore the resignation that names the entries to remove. */
+	/* Append the entry that names our successor, unless uncommitted entries must be removed for
+	 * lack of disk space (blockage.c).  The followers learn which entries to remove from our
+	 * resignation message, and would ignore that message once a successor is named. */
 	if (to != NULL && blockage_find_cut(g).index == 0)
 		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(peer_text(to->id).text) });
 	election_follow(g, g->term);
@@ -53,7 +57,8 @@ raft_resign(struct raft *g)
 		hand_over(g, best_member(g));
 }
 
-/* The new round shows who is running right now. */
+/* Begins to transfer the leadership, to `preferred` if possible.  It starts a new round of
+ * heartbeats, whose replies show which possible successors are running now. */
 void
 raft_transfer(struct raft *g, uint64_t preferred)
 {
@@ -73,7 +78,7 @@ transfer_continue(struct raft *g)
 {
 	const struct raft_peer *p = members_find(g, g->lead.successor);
 
-	if (p == g->self) /* no preference */
+	if (p == g->self) /* our own id as successor means that any member will do */
 		p = best_member(g);
 	if (is_eligible(g, p) && p->round == g->lead.round && p->match == raft_last_accepted(g) &&
 	    (g->host->disk_failed ? g->commit : raft_applicable(g)) == g->log.last.index)

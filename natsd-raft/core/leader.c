@@ -8,8 +8,9 @@
 
 #define BATCH_BYTES (256u << 10)
 #define BATCH_ITEMS 4096u
-/* The leader may delay announcing commits that no reader awaits by this time, or by COMMIT_NOTICE_DELAY_BYTES
- * of proposals. */
+/* How long the leader may put off telling followers of a new commit index, if they do not need the
+ * entries urgently.  After COMMIT_NOTICE_DELAY_BYTES of such proposals, it tells them without this
+ * delay. */
 #define COMMIT_NOTICE_DELAY_MS 20
 #define COMMIT_NOTICE_DELAY_BYTES (64u << 10)
 #define TELL_AT_TIMEOUT INT64_MAX
@@ -107,7 +108,8 @@ broadcast(struct raft *g, struct str append, bool want_acks)
 	g->lead.heartbeat_due = false;
 }
 
-/* Whether everyone who may be listening is a running natsd. */
+/* Whether every server that may receive the group's broadcasts is known to be up and to run natsd,
+ * not nats-server.  Never true for the meta group, which any server may join. */
 static bool
 all_peers_run_natsd(const struct raft *g)
 {
@@ -137,7 +139,8 @@ leader_send(struct raft *g, struct raft_entry *e, uint16_t count)
 	entries_store(g, e);
 }
 
-/* The collected proposals become an entry, as soon as the disk admits it. */
+/* Makes one log entry of the collected proposals, and sends it.  If the disk cannot take the entry
+ * yet, it is queued instead. */
 static void
 close_batch(struct raft *g)
 {
@@ -293,7 +296,8 @@ schedule_commit_notice(struct raft *g)
 	}
 }
 
-/* Entries of earlier terms commit only together with an entry of the current term. */
+/* Raises the commit index to the last entry of the current term that a quorum has stored.  Entries
+ * of earlier terms commit only together with such an entry. */
 static void
 advance_commit(struct raft *g)
 {

@@ -33,8 +33,9 @@ nonce_in(const struct wire_lineage *l, uint64_t index)
 	return (0);
 }
 
-/* Returns the random number drawn by the leader of the term that contains `index`; 0: unknown.
- * Looks in the current list of recent terms, then in the list as it was at `index`. */
+/* Each leader draws a random nonce for its term, by which diverged logs are detected.  Returns the
+ * nonce of the term that contains log entry `index`; 0: unknown.  Only recent terms are listed, so
+ * if the current list lacks that term, tries the list as it was at `index`. */
 static uint32_t
 nonce_at(const struct raft *g, uint64_t index)
 {

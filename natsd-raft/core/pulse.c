@@ -164,8 +164,9 @@ remote_pulse(struct raft_host *h)
 	bool mixed = false;
 
 	h->pulse_at = h->now + PULSE_MS;
-	/* During a pause that we announced, no keep-alive can arrive, so only the pause is counted
-	 * down. */
+	/* h->patience is the number of keep-alive intervals for which peers are asked to tolerate
+	 * our silence.  It exceeds PATIENCE while we pause for a restart.  We cannot hear the peers
+	 * then, so their timeouts (r->patience) are not counted down. */
 	if (h->patience > PATIENCE)
 		h->patience--;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {

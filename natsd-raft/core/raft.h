@@ -78,7 +78,9 @@ struct raft_host {
 	/* `now` on the server's clock (server_clock.h), in ns; the caller keeps it up to date. */
 	int64_t clock;
 	int64_t pulse_at;
-	uint64_t flight_limit; /* what this server last announced, see raft_flight_limit() */
+	/* The bytes of uncommitted entries that each other server may have in flight to this one,
+	 * as last announced to them.  UINT64_MAX: no limit. */
+	uint64_t flight_limit;
 	/* Some server has lowered its limit on the bytes in flight.  The caller clears this. */
 	bool flight_limit_fell;
 	/* How many keep-alive periods of our silence the other servers are asked to tolerate.  0:
@@ -93,10 +95,13 @@ struct raft_host {
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes, backlog_bytes; /* totals over all groups */
-	size_t file_bytes; /* of the entries and snapshots that belong on disk: without groups in memory */
+	/* Total bytes of the entries and snapshots of all groups whose logs are kept on disk. */
+	size_t file_bytes;
 	uint64_t memory_budget; /* bytes for all logs; the caller may lower it */
 	uint64_t free_bytes;   /* free disk space; the caller keeps it up to date */
-	uint64_t free_as_of;   /* the value of `synced` when free_bytes was measured */
+	/* The byte position up to which the log was durable (`synced`) when the free disk space was
+	 * last measured. */
+	uint64_t free_as_of;
 	/* Free disk space kept for natsd-js.  A follower with an oversized log uses it only when
 	 * the leader cannot commit without that follower. */
 	uint64_t kept_for_js_bytes;
@@ -126,11 +131,15 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	/* The server has just reported a full disk; copied to is_full at its next keep-alive. */
 	bool said_full;
 	bool is_full;	   /* the server reported a full disk with its last keep-alive */
-	uint64_t flight_limit;	 /* what the server last announced, see raft_flight_limit() */
-	int64_t flight_limit_until; /* when that limit ends unless the server repeats it */
+	/* The bytes of uncommitted entries that the server's disk can take from us, as it last
+	 * announced. */
+	uint64_t flight_limit;
+	/* When flight_limit expires, unless the server announces it again. */
+	int64_t flight_limit_until;
 	unsigned references;
 	struct { /* by how much our clock is ahead of that server's, in ns */
-		/* Lower and upper bound of the clock offset, from the last keep-alive. */
+		/* Lower and upper bound of how far our clock is ahead of this remote server's, from
+		 * its last keep-alive. */
 		int64_t least, most;
 		int64_t estimate;
 	} offset;
@@ -149,8 +158,8 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	/* The peer has committed an entry that we lack, so we do not count its vote. */
 	bool refutes;
 
-	/* Only the leader uses the following fields, which describe the peer in the current
-	 * term. */
+	/* Only the leader uses the fields from here on, which describe the peer in the current
+	 * term.  `doubt`: the peer reports that it may have lost log entries. */
 	bool doubt;
 	enum raft_resource lacks; /* the resource of which the peer's log uses too much */
 	uint64_t match; /* the peer's log durably equals ours up to this index */
@@ -161,9 +170,14 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	uint64_t round; /* the latest heartbeat round that the peer answered */
 	uint64_t vouch_round;
 	struct { /* the peer's latest report that it has no disk space for an entry */
-		uint64_t index; /* of that entry; 0: there was no report */
-		int64_t since;	/* when the peer first reported that index */
-		bool in_doubt;	/* the peer may have had the entry and lost it */
+		/* Index of the entry for which the peer has no disk space; 0: it has reported
+		 * none. */
+		uint64_t index;
+		/* When the peer first reported that it has no disk space for entry `index`. */
+		int64_t since;
+		/* The peer may have lost log entries.  Its report that it has no room for an entry
+		 * then does not prove that it never stored that entry. */
+		bool in_doubt;
 	} refusal;
 	struct raft_feed *feed; /* the catch-up that we are sending to the peer; NULL: none */
 };
@@ -204,16 +218,19 @@ struct raft_commit_notice { /* what a leader tells its followers of the commit i
 	 * COMMIT_NOTICE_DELAY_BYTES it is reset, and that proposal's commit is announced at once.
 	 */
 	size_t bytes;
-	int64_t next_at;      /* commits beyond `awaited` are not announced before this time */
+	/* Followers are told late of commits that nobody waits for.  This is the earliest time for
+	 * the next such notice. */
+	int64_t next_at;
 };
 
 enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
 
 struct raft_mode {
-	bool open;	/* any server that answers is made a member: the meta group */
+	/* Any server that answers the leader becomes a member; set for the meta group. */
+	bool open;
 	bool observer;	/* votes and stores, but does not campaign */
-	/* This server replaces a member, so the group has a log somewhere.  A candidate with an
-	 * empty log gets no vote, not even our own. */
+	/* This server replaces a former member, so some other member must already have the group's
+	 * log.  It therefore votes for no candidate with an empty log, including itself. */
 	bool successor;
 	bool in_memory; /* the group's entries are not written to disk */
 	/* Leaders record where their terms begin, so that diverged logs are detected even after a
@@ -224,7 +241,9 @@ struct raft_mode {
 
 struct raft_history { /* tells separately founded meta groups apart; see history.c */
 	uint64_t id;	    /* the group's random identity as of the last entry; 0: none */
-	uint64_t vacant_at; /* an applied index at which no stream was assigned */
+	/* The last index of the meta log at which natsd-js reported that the cluster has no
+	 * streams. */
+	uint64_t vacant_at;
 	/* The meta group's random identity according to the leader's last broadcast; 0: none. */
 	uint64_t leader_id;
 	bool leader_has_assets;
@@ -249,7 +268,8 @@ struct raft {
 	uint64_t term, vote;
 	uint64_t commit; /* the commit index; the stored value may lag */
 	bool doubt;	 /* we may have lost something that we acknowledged */
-	bool term_unsure; /* besides log entries (`doubt`), a term or a vote may have been lost */
+	/* This server may have lost its latest stored term or vote, not only log entries. */
+	bool term_unsure;
 	/* After a possible loss of entries: a committed index that our log must reach before we
 	 * campaign; 0: none. */
 	uint64_t floor;
@@ -263,8 +283,9 @@ struct raft {
 	struct raft_log log;
 	uint64_t written, saved_commit;
 
-	/* The index up to which enough members keep every message, so that logs may be compacted
-	 * (compaction.c).  At most the leader's commit index. */
+	/* The highest index up to which the log may be compacted.  A stream's snapshot holds no
+	 * messages, so entries must stay until enough members have their messages (compaction.c).
+	 * At most the leader's commit index. */
 	uint64_t secured;
 	/* The oldest and the newest snapshot from natsd-js that cannot replace their entries yet,
 	 * because too few members have stored the messages.  NULL: none. */
@@ -281,8 +302,8 @@ struct raft {
 	struct {
 		/* The term whose leader has confirmed that its log continues ours; 0: none. */
 		uint64_t term;
-		/* Index of the last snapshot from a leader that had confirmed that its log
-		 * continues ours; 0: none. */
+		/* Index of the last snapshot received from a leader that had confirmed that its log
+		 * and ours have not diverged; 0: none. */
 		uint64_t snapshot;
 	} log_continuity;
 
@@ -292,8 +313,8 @@ struct raft {
 	/* We told the leader that our log is too large, and must notify it once the log has
 	 * shrunk. */
 	bool said_overfull;
-	/* The shortage for which this follower has ignored entries since natsd-js last made a
-	 * snapshot. */
+	/* The resource (memory or disk) for lack of which this follower last ignored the leader's
+	 * entries.  Reset to RESOURCE_NONE when natsd-js supplies a snapshot. */
 	enum raft_resource skipped_for;
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* meta group only: another server has shown that it has a log */
@@ -308,8 +329,9 @@ struct raft {
 	struct {
 		uint64_t token; /* identifies replies to the running pre-vote; 0: none runs */
 		unsigned attempts;
-		/* From this time on, a reply from a nats-server, which knows no pre-votes, counts
-		 * as consent. */
+		/* nats-server does not implement pre-votes, so it cannot grant one.  From this time
+		 * on the leader is presumed gone, and a nats-server's reply to our pre-vote may be
+		 * counted as a grant. */
 		int64_t presume_consent_from;
 		/* When to found a new meta group, unless a server with a log appears first; 0: not
 		 * planned. */
@@ -322,8 +344,8 @@ struct raft {
 		/* Random value sent when we ask where the leader's log ends, so that a reply to an
 		 * earlier process is ignored. */
 		uint64_t token;
-		/* The end of the leader's log; once we hold it, the loss is repaired.  Index 0: not
-		 * known. */
+		/* The last entry of the leader's log.  Once our log reaches it, we again have all
+		 * entries that we may have lost.  Index 0: not known. */
 		struct wire_point end;
 	} loss;
 
@@ -358,8 +380,9 @@ struct raft {
 		bool snapshot_wanted;
 		uint64_t successor;
 		int64_t transfer_until;
-		/* The last term in which no majority had disk space for an entry that could not be
-		 * removed, because it may be committed; 0: none. */
+		/* The last term in which this leader was stuck at an entry: no majority had disk
+		 * space to store it, yet it could not be dropped, since it may already be
+		 * committed.  0: none. */
 		uint64_t blocked_term;
 		struct buf reads;
 	} lead;
@@ -372,7 +395,8 @@ struct raft {
 /* raft_host_new - creates the state that all groups of a server share.  `name` is not copied. */
 struct raft_host *raft_host_new(const struct raft_env *, void *ctx, struct str name, uint64_t seed,
     int64_t now);
-void raft_host_free(struct raft_host *); /* free its groups first */
+/* Frees the state that all groups share; free the groups first. */
+void raft_host_free(struct raft_host *);
 
 void raft_receive(struct raft_host *, const struct raft_message *);
 void raft_synced(struct raft_host *, uint64_t position);
@@ -442,8 +466,9 @@ uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
 uint64_t raft_last_accepted(const struct raft *);
 void raft_forward(struct raft *, struct str proposal); /* sends the proposal to the leader */
 
-/* raft_read - asks for an index from which on the applied state is linearizable.  There is no
- * result unless we lead and a quorum confirms it, nor after raft_forget_reads. */
+/* raft_read - starts a linearizable read (Raft's ReadIndex), whose result is the log index that
+ * must be applied before reading.  No result comes unless a quorum confirms that we lead.
+ * raft_forget_reads cancels the pending reads. */
 void raft_read(struct raft *, uint64_t token);
 void raft_forget_reads(struct raft *);
 
@@ -453,9 +478,10 @@ const char *raft_remove(struct raft *, uint64_t id);
 void raft_assign(struct raft *, const struct wire_members *);
 
 /*
- * raft_log_is_expendable - whether the log may be discarded: it is in memory and cannot win an
- * election, or its meta group was given up for another.  The server then votes for a candidate with
- * an empty log and sets `diverged`, and natsd-js creates the group anew.
+ * raft_log_is_expendable - whether this server may discard its log of the group.  It may if the log
+ * is kept only in memory and the server cannot be elected with it, or if the server is leaving this
+ * meta group for a separately founded one.  It then votes even for a candidate with an empty log,
+ * and sets `diverged`, which makes natsd-js create the group anew.
  */
 bool raft_log_is_expendable(const struct raft *);
 

@@ -21,7 +21,8 @@
 
 /* Hard limits on the bytes of one log.  Normally natsd-js compacts it long before. */
 #define LOG_BYTES_LEAD ((size_t)512 << 20) /* above this a leader steps down */
-#define LOG_BYTES_MAX ((size_t)1 << 30)	   /* above this a follower stops storing */
+/* A follower with a larger log appends only control entries. */
+#define LOG_BYTES_MAX ((size_t)1 << 30)
 
 /*
  * The number that ends an append's reply subject has two parts.  The low ROUND_BITS count the
@@ -71,7 +72,7 @@ void blockage_note_peer_full(struct raft *, struct raft_peer *, const struct wir
 void blockage_note_catchup(struct raft *, struct raft_peer *, uint64_t index);
 /* Returns the first entry that a resigning leader removes for lack of disk space; index 0: none. */
 struct wire_point blockage_find_cut(const struct raft *);
-/* Removes that entry and all later ones, if this log has it and it is not committed. */
+/* Truncates the log from entry `first` on, if the log has that entry and it is not committed. */
 void blockage_cut(struct raft *, struct wire_point first);
 
 /* host.c */
@@ -90,8 +91,9 @@ struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
 /* Whether the peer is a natsd whose keep-alives arrive. */
 bool remote_is_up(const struct raft_peer *);
-/* Whether the peer may stay silent for longer than usual: it or this server has announced a pause,
- * or a test says that it runs.  False for NULL. */
+/* Whether the peer may stay silent for longer than usual before it counts as down: the peer or this
+ * server has announced a pause, or a test harness has listed the peer as running.  False for
+ * NULL. */
 bool remote_may_be_silent(const struct raft *, const struct raft_peer *);
 void remote_heard(struct raft_host *, struct raft_remote *);
 void remote_announce_flight_limit(struct raft_host *);
@@ -135,7 +137,7 @@ void members_announce(struct raft *, const struct wire_members *);
 void members_prune(struct raft *);
 void members_free(struct raft *);
 
-/* history.c, for the meta group */
+/* Defined in history.c, which tells separately founded meta groups apart by a random identity. */
 uint64_t history_new_identity(struct raft *); /* returns a new random identity for the group */
 /* On the leader: gives the meta group a random identity if it has none, once all members have
  * stored this term's first entry. */
@@ -237,12 +239,15 @@ bool snapshot_ask_again(struct raft *, struct raft_peer *leader);
 void snapshot_end_download(struct raft *);
 
 /* compaction.c */
-/* Allows compaction up to `index`, and installs the snapshots that waited for that. */
+/* Allows the log to be compacted up to `index`, which enough members have acknowledged.  Installs
+ * the snapshots up to that index that were postponed until then. */
 void compaction_secure(struct raft *, uint64_t index);
 /* Installs a snapshot that came from the leader.  Takes ownership. */
 void compaction_install_from_leader(struct raft *, struct raft_snapshot *);
 void compaction_forget(struct raft *);
-void compaction_review(struct raft *); /* on the leader: advances the limit for compaction */
+/* On the leader: raises the index up to which the log may be compacted, as far as enough members
+ * have stored the committed entries. */
+void compaction_review(struct raft *);
 
 static inline struct str
 bytes_of(const uint8_t *p, size_t n)
@@ -270,8 +275,9 @@ bool space_skips(struct raft *, const struct wire_append *);
 bool space_awaits_snapshot(const struct raft *);
 /* Whether the append's entry may be written now, after a sync, or not while the disk is so full. */
 enum space_rule space_admits(const struct raft *, const struct wire_append *);
-/* Returns the limit on the unsynced bytes of all groups, at which this group's new entries wait in
- * memory.  UINT64_MAX: no limit. */
+/* Returns how many bytes all groups together may have written but not synced.  Once that is
+ * reached, this group's new entries wait in memory instead of being written.  UINT64_MAX: no
+ * limit. */
 uint64_t space_window(const struct raft *);
 /* Whether the disk, as last measured, has room for the append's entry beside all unsynced ones. */
 bool space_fits(const struct raft *, const struct wire_append *);
@@ -280,7 +286,8 @@ bool space_fits(const struct raft *, const struct wire_append *);
 enum raft_resource space_lacking(const struct raft *);
 /* Whether the disk has no room for new messages, however short the logs are. */
 bool space_is_full(const struct raft_host *);
-/* space_flight_limit - what raft_flight_limit() should return for this server on the others. */
+/* space_flight_limit - the limit that this server announces to the others: how many bytes of
+ * uncommitted entries its disk can take from each.  UINT64_MAX: no limit. */
 uint64_t space_flight_limit(const struct raft_host *);
 /* Whether the log uses more than half of its share of memory or disk space. */
 bool space_is_half_used(const struct raft *);

@@ -10,12 +10,17 @@
 #define SNAPSHOT_HEAD 20u
 #define CHUNK_BYTES ((size_t)64 << 10)
 #define WINDOW_BYTES (16 * CHUNK_BYTES)
-#define OFFSET_ANNOUNCE UINT64_MAX /* of the chunk that holds size and checksum */
+/* Special offset that marks the first chunk of a snapshot transfer, which holds the snapshot's size
+ * and checksum instead of data. */
+#define OFFSET_ANNOUNCE UINT64_MAX
 
 struct raft_download {
 	uint64_t index, checksum;
-	struct buf bytes; /* max is the announced size */
-	bool asked_again; /* since the last chunk that fitted */
+	/* The snapshot's bytes received so far; bytes.max is the total size that the leader has
+	 * announced. */
+	struct buf bytes;
+	/* The missing chunks were requested again, and no chunk has been accepted since. */
+	bool asked_again;
 };
 
 struct raft_snapshot *
@@ -36,7 +41,8 @@ snapshot_new(struct wire_point at, struct str members, struct str data)
 	return (s);
 }
 
-/* The index leaves the log room to grow. */
+/* Creates a snapshot, or returns NULL if its term, index or member list is invalid.  The index may
+ * be only half the maximum, so that the entries after it still get valid indexes. */
 static struct raft_snapshot *
 new_if_valid(struct wire_point at, struct str members, struct str data)
 {
@@ -77,7 +83,8 @@ snapshot_drop(struct raft *g)
 	g->snapshot = NULL;
 }
 
-/* Entries that follow it stay: they may have been acknowledged. */
+/* Makes `s` the group's snapshot.  If the log contains the snapshot's last entry, later entries are
+ * kept, since they may have been acknowledged. */
 void
 snapshot_adopt(struct raft *g, struct raft_snapshot *s)
 {
@@ -108,7 +115,10 @@ snapshot_install(struct raft *g, struct raft_snapshot *s)
 	snapshot_adopt(g, s);
 }
 
-/* A log that reaches the snapshot may hold a needed copy of its messages.  In a new term a follower names only its commit index. */
+/* Handles a snapshot from the leader.  If our log already has the snapshot's last entry, only the
+ * commit index advances: installing the snapshot, which has no messages, would discard entries
+ * whose messages may still be needed.  That case arises in a new term, when we have reported our
+ * commit index rather than the end of our log. */
 void
 snapshot_catch_up(struct raft *g, struct raft_snapshot *s)
 {
@@ -247,7 +257,8 @@ begin_download(struct raft *g, const struct wire_signal *chunk)
 		.bytes = BUF_INIT((size_t)size) };
 }
 
-/* After a wrong checksum the catch-up stalls and is requested anew. */
+/* Verifies and installs a snapshot whose last chunk has arrived from the leader.  An invalid one is
+ * just dropped; the catch-up then stalls, and is requested anew. */
 static void
 finish_download(struct raft *g, const struct raft_peer *leader)
 {

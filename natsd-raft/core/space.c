@@ -1,37 +1,51 @@
 /*
- * Flow control by credit.  A log shrinks only when its owner has applied entries and enough copies are complete.
+ * Limits the memory and disk space that the Raft logs take.  A log shrinks only when natsd-js has
+ * applied its entries and enough members hold their messages.
  *
- * The server has one budget of memory and one of disk space for all logs.  From each, a log gets as *credit* what the
- * others leave, and at least an equal share, so one that cannot shrink does not stop the others.  Of memory it gets twice
- * what they leave: many busy logs then take about the budget, a single one twice that, and all together less than three times.
- * A log beyond its credit is *overfull*:
+ * The server has one budget of memory and one of disk space for all logs.  A log's *credit* is what
+ * it may use of a budget: what the other logs leave, but at least an equal share, so that a log
+ * that cannot shrink does not stop the rest.  For memory, what the others leave counts double.
+ * Many busy logs then take about the budget, a single one twice the budget, and the total stays
+ * below three times the budget.
  *
- *	its owner	is asked for a snapshot;
- *	a follower	tells its leader, and ignores entries before the resource itself runs out;
- *	a leader	admits no new messages while it needs such a follower, or its own log cannot shrink.
+ * A log beyond its credit is *overfull*, and natsd-js is asked for a snapshot.  An overfull
+ * follower tells its leader, and starts to ignore entries before memory or disk space really runs
+ * out.  A leader admits no new messages while it needs such a follower, or while its own log is
+ * overfull and cannot shrink.
  *
- * A server whose disk is full says so with its pulse, and counts as overfull in all groups.  Otherwise a leader would append
- * messages that its majority cannot take, and they would hold up every later entry, including that of a purge.
- * For the same reason a server with little space limits the bytes that leaders have in flight to it.
+ * A server whose disk is full says so with its keep-alives, and counts as overfull in all groups.
+ * Otherwise a leader would append messages that no majority can store, and they would hold up every
+ * later entry, including that of a purge.  For the same reason a server with little space limits
+ * the bytes that leaders have in flight to it.
  *
- * Another program can fill the disk at any moment.  So the unsynced entries of all groups stay within
- * a *window* that the log's reserve can take, and further ones wait in backlog.c.  An entry is refused
- * if it would take the space that a purge's entry, a snapshot or a restart needs.
+ * Another program can fill the disk at any moment.  So the unsynced entries of all groups are
+ * limited to a size, the *window*, that fits into the reserve; further entries wait in memory
+ * (backlog.c).  An entry is refused if it would take the space that a purge's entry, a snapshot or
+ * a restart needs.
  */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define FREE_PART 8u /* all logs get this fraction of the free space; the journal holds copies too */
+/* All Raft logs together normally get only 1/8 of the free disk space, since the journal also needs
+ * room to rewrite them. */
+#define FREE_PART 8u
 #define BUDGET_LEAST ((uint64_t)1 << 20)
 #define SHARE_LEAST ((uint64_t)64 << 10)
-#define REMOVAL_BYTES 4096u /* an entry with purges or deletions is no larger */
-#define WINDOW_PART 8u /* the window is this fraction of the reserve */
+/* On a nearly full disk, an entry of up to this size is treated as a purge or deletion.  natsd-raft
+ * does not interpret entries, so it judges by size. */
+#define REMOVAL_BYTES 4096u
+/* New entries wait in memory once the unsynced bytes of all groups reach 1/WINDOW_PART of the
+ * reserve. */
+#define WINDOW_PART 8u
 #define REMOVALS_ROOM (GROUP_RESERVE_BYTES / 4) /* bytes of the reserve that large entries leave free */
-/* How long a follower waits for a snapshot after the leader's last commit.  A nats-server makes none on request. */
+/* How long a follower that is short of space waits for the leader's snapshot instead of fetching
+ * entries, counted from the leader's last commit.  The wait is limited, since a nats-server leader
+ * makes no snapshot on request. */
 #define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS)
 
-/* On a full disk the logs must be short enough to be rewritten within the reserve. */
+/* The bytes that all Raft logs together may hold, judging by the free disk space.  On a full disk
+ * this is small enough for the logs to be rewritten within the reserve. */
 static uint64_t
 disk_budget(const struct raft_host *h)
 {
@@ -46,7 +60,9 @@ raft_budget(const struct raft_host *h)
 	return (MIN(h->memory_budget, disk_budget(h)));
 }
 
-/* Half of the budget, since several servers lead.  Where memory is scarcer, its own limits apply. */
+/* The bytes of uncommitted entries that each other server may have in flight to this one: half of
+ * the logs' disk budget, since several leaders may send at once.  Unlimited if the memory budget is
+ * no larger, since the limits on memory then apply first. */
 uint64_t
 space_flight_limit(const struct raft_host *h)
 {
@@ -88,7 +104,9 @@ space_is_half_used(const struct raft *g)
 	return (exceeded_by(g, 2 * (uint64_t)g->log.bytes) != RESOURCE_NONE);
 }
 
-/* The margin is for the entries that are on their way when the leader learns of an overfull log. */
+/* Whether the log is too large for memory: it exceeds RAFT_LOG_LIMIT, or it exceeds its share while
+ * all logs together exceed the budget by a margin.  The margin is for entries that are already in
+ * flight when the leader learns that the log is full. */
 static bool
 is_short_of_memory(const struct raft *g)
 {
@@ -97,7 +115,8 @@ is_short_of_memory(const struct raft *g)
 	return (g->log.bytes > RAFT_LOG_LIMIT || (g->log.bytes > credit(g, RESOURCE_MEMORY) && g->host->log_bytes > most));
 }
 
-/* The space for a copy of so many bytes in a new generation of the journal, and for the writes until the next. */
+/* The disk space needed to rewrite `bytes` of Raft logs in the journal: the copy itself, and half
+ * as much again for the writes until the next rewrite. */
 static uint64_t
 room_to_copy(uint64_t bytes)
 {
@@ -105,8 +124,10 @@ room_to_copy(uint64_t bytes)
 }
 
 /*
- * The disk as it will be when the journal has reached `position`.  Bytes since the last measurement count twice, because
- * commits may leave half of a segment unused.  A new generation of the journal, as at each start, copies all logs.
+ * Estimates the disk space situation once the journal has been written up to byte `position`.
+ * Bytes written since free space was last measured count twice, because commits may leave half of a
+ * segment unused.  Room for a copy of all logs is set aside, because the journal writes one at each
+ * start and before it frees old records.
  */
 static struct space_gauge
 gauge_at(const struct raft_host *h, uint64_t position, uint64_t margin)
@@ -139,9 +160,10 @@ is_short_of_space(const struct raft *g)
 }
 
 /*
- * Whether a follower that is short of space should wait for the leader's snapshot instead of fetching
- * entries.  A leader may make none while too few members have all its committed messages
- * (g->secured), so then the wait ends as soon as commits cease.
+ * Whether a follower that is short of space should wait for the leader's snapshot instead of
+ * fetching entries.  It waits up to SNAPSHOT_WAIT_MS after the leader's commit index last advanced.
+ * If too few members have stored all committed messages (g->secured lags), the leader may be unable
+ * to make a snapshot, so the wait is only half a heartbeat.
  */
 static bool
 awaits_snapshot(const struct raft *g)
@@ -157,7 +179,10 @@ space_awaits_snapshot(const struct raft *g)
 	return (is_short_of_space(g) && awaits_snapshot(g));
 }
 
-/* Messages may go into the reserve, since the entry of a purge may follow them; but not those of a follower whose log is long. */
+/* Classifies a log entry, to decide how much of a nearly full disk it may use.  A small entry
+ * counts as a removal.  Larger ones may use the reserve too (USE_PROGRESS), since a purge that
+ * frees space may follow them in the log; but not on a follower that has a long log and is short of
+ * space. */
 static enum space_use
 use_of(const struct raft *g, size_t entry_bytes)
 {
@@ -166,7 +191,8 @@ use_of(const struct raft *g, size_t entry_bytes)
 	return (g->role != RAFT_LEADER && g->log.bytes > g->host->kept_for_js_bytes && is_short_of_space(g) ? USE_MESSAGE : USE_PROGRESS);
 }
 
-/* An entry needs its space twice: now, and for its copy in the next generation. */
+/* Whether the disk has room for an entry.  The entry counts twice, since it is copied when the logs
+ * are next rewritten to free the journal. */
 static bool
 entry_fits(const struct raft *g, size_t bytes, uint64_t position)
 {
@@ -205,7 +231,10 @@ space_admits(const struct raft *g, const struct wire_append *a)
 	return (SPACE_GO);
 }
 
-/* A follower pauses while the leader commits without it.  When commits cease, a heartbeat makes it catch up. */
+/* Whether this follower ignores an append for lack of memory or disk space, and lets the leader
+ * commit without it.  Heartbeats are ignored only while the follower awaits a snapshot, which it
+ * does only as long as the leader's commit index keeps advancing.  After that, the next heartbeat
+ * starts a catch-up. */
 bool
 space_skips(struct raft *g, const struct wire_append *a)
 {
@@ -216,8 +245,12 @@ space_skips(struct raft *g, const struct wire_append *a)
 }
 
 /*
- * The leader's snapshot shortens the log, but brings no messages.  The owner stays an observer until it has stored them.
- * Two new members with full disks would otherwise take turns to acknowledge messages that only the leader keeps.
+ * Returns the resource, if any, that this follower reports to its leader as exhausted.
+ *
+ * A follower that has skipped entries for lack of disk space keeps reporting a full disk until
+ * natsd-js has stored the missed messages and ended its observer mode.  Room in the log is not
+ * enough: a snapshot from the leader empties the log, but brings no messages.  Two new members with
+ * full disks could otherwise take turns acknowledging messages that only the leader stores.
  */
 enum raft_resource
 space_lacking(const struct raft *g)
@@ -225,7 +258,9 @@ space_lacking(const struct raft *g)
 	return (g->mode.observer && g->skipped_for == RESOURCE_DISK ? RESOURCE_DISK : raft_exhausted(g));
 }
 
-/* The leader answers with a heartbeat, whose acknowledgement lets it go on. */
+/* If we have told the leader that our log is full and it has room again, wakes the leader.  The
+ * leader then sends a heartbeat, and learns from our acknowledgement that it may send more
+ * entries. */
 void
 space_freed(struct raft *g)
 {
@@ -242,7 +277,8 @@ lack_of(const struct raft *g, const struct raft_peer *p)
 	return (!g->mode.in_memory && remote_is_up(p) && p->remote->is_full ? RESOURCE_DISK : p->lacks);
 }
 
-/* The leader's owner limits its own proposals. */
+/* Whether member `p` is up to date and has room for more entries.  The leader itself always counts,
+ * since its natsd-js limits what it proposes. */
 static enum raft_support
 has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {

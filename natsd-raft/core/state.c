@@ -243,7 +243,9 @@ void
 raft_suspend(struct raft *g)
 {
 	if (g->role == RAFT_LEADER) {
-		leader_append_fitting(g); /* natsd-js sends the others again after the restart */
+		/* Append the waiting proposals for which there is room.  natsd-js proposes the rest
+		 * again after the restart. */
+		leader_append_fitting(g);
 		leader_flush(g);
 	}
 	if (g->lead.successor != 0)

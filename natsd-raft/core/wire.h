@@ -58,7 +58,9 @@ void wire_item_encode(struct wr *, const struct wire_item *);
 enum {
 	ACK_STORED = 1,
 	ACK_DOUBT = 2,	  /* only sent to natsd: the sender may have lost earlier entries */
-	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
+	/* Asks the leader for a newer snapshot.  This bit is never sent: on the wire, such a reply
+	 * lacks its flags byte. */
+	ACK_SNAPSHOT = 4,
 	ACK_OVERFULL = 8, /* only sent to natsd: the sender's log exceeds its share of space */
 	ACK_MEMORY = 64,  /* with ACK_OVERFULL: memory is short, not disk space */
 	/* Only sent to natsd: the sender may lack messages that its snapshot covers. */
@@ -91,11 +93,11 @@ enum {
 	 * member grants its vote. */
 	VOTE_EMPTY = 2,
 	VOTE_PRE = 4,	/* the sender understood the request as a pre-vote */
-	/* Only sent to natsd. */
-	/* With VOTE_EMPTY: the candidate has all that the voter lost, unless it has lost data
-	 * itself. */
+	/* Only sent to natsd, with VOTE_EMPTY: the voter may have lost log entries, but knows that
+	 * the candidate had them.  So the vote counts as a normal one, unless the candidate may
+	 * have lost data too. */
 	VOTE_COVERED = 8,
-	VOTE_HAS_LOG = 16, /* with VOTE_PRE: the sender's log is not empty */
+	VOTE_HAS_LOG = 16, /* only sent to natsd, with VOTE_PRE: the sender's log is not empty */
 };
 
 struct wire_vote {
@@ -135,7 +137,8 @@ struct wire_members {
 int wire_members_decode(struct str, struct wire_members *);
 struct str wire_members_encode(uint8_t to[WIRE_MEMBERS_BYTES], const struct wire_members *);
 bool wire_members_has(const struct wire_members *, uint64_t id);
-void wire_members_add(struct wire_members *, uint64_t id);    /* does not change `size` */
+/* Adds the server if it is not listed.  The expected number of members (`size`) does not change. */
+void wire_members_add(struct wire_members *, uint64_t id);
 void wire_members_remove(struct wire_members *, uint64_t id); /* does not change `size` */
 
 /* ---- the trailer of the meta group's broadcasts ---- */
@@ -225,7 +228,9 @@ enum wire_channel {
 	CHANNEL_BALLOT,
 	CHANNEL_PROPOSE,
 	CHANNEL_REMOVE,
-	CHANNEL_CREDENTIALS, /* natsd only: identity of a meta group without a leader */
+	/* natsd only: a member of a meta group without a leader announces the group's identity, by
+	 * which separately founded meta groups are told apart. */
+	CHANNEL_CREDENTIALS,
 	/* The following subjects address one server: $NRG.<class>.<server>.<group>.<token>.  A
 	 * nats-server sees them only as reply subjects. */
 	CHANNEL_ACK,

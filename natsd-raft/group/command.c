@@ -26,8 +26,8 @@ find_or_create(struct groups *gs, const struct group_open *o)
 		if (old->raft->history.abandoned)
 			log_info("JetStream has no streams, and joins a cluster that was founded apart from its own");
 		else
-			/* Rejoin without a vote: our copy of the data may be older than the
-			 * candidate's. */
+			/* Our in-memory log is discarded.  Rejoin as a non-voting member, since our
+			 * copy of the data may be older than that of the server being elected. */
 			joining = true;
 		raft_stop(old->raft);
 		raft_forget(old->raft);
@@ -101,8 +101,9 @@ doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_
 {
 	const struct raft *r = opened->raft;
 
-	/* A group without a stored log is already marked as having possibly lost data.  It may just
-	 * have been deleted, so it does not prove that the journal is damaged. */
+	/* r->doubt && r->term_unsure holds for a group that was opened without a stored log, and
+	 * already marks it as having possibly lost data.  Its log may simply have been deleted, so
+	 * it does not prove that the journal is damaged. */
 	if (applied <= r->log.last.index || opened->in_memory || r->started || (r->doubt && r->term_unsure))
 		return;
 	log_error("Raft log has lost its end, groups will catch up from their peers: %s ends at %" PRIu64 ", and %" PRIu64

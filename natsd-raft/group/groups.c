@@ -81,8 +81,9 @@ groups_subscribe(struct groups *gs)
 
 /* ---- the core's outputs ---- */
 
-/* Raft messages all go through worker 0's ring, to stay in order.  Outside $NRG the front accepts
- * only replies, so such a message is sent as the reply to the current request. */
+/* Publishes a message through the front.  Raft messages all use worker 0's ring, to stay in order.
+ * The front lets natsd-raft publish outside $NRG only in reply to a request, so a message with any
+ * other subject is marked as the reply to the request being handled. */
 static void
 on_send(void *ctx, const struct raft_message *m)
 {

@@ -50,7 +50,9 @@ stored_of(const struct group *g)
  * campaigns then. */
 enum leaving {
 	LEAVING_NO,
-	LEAVING_THROUGH_JS, /* natsd-js is asked to step down */
+	/* natsd-js is asked to give up the leadership of its streams and consumers, and natsd-raft
+	 * waits a limited time for that. */
+	LEAVING_THROUGH_JS,
 	LEAVING_AT_ONCE,
 };
 
@@ -74,16 +76,17 @@ struct groups { /* the caller zeroes it and sets `hub` */
 	uint64_t window;
 	int64_t js_seen, statuses_at, contacts_at;
 	int64_t clock_base;
-	/* The election time (monotonic ns) last sent to the front, which then pings its routes to
-	 * separate earlier requests from later ones.  Avoids asking twice. */
+	/* After this server wins an election, the front is asked to PING its routes, since requests
+	 * that arrive after the PONG were sent after the election.  This is the election time
+	 * (monotonic ns) for which it was last asked, to avoid asking twice. */
 	int64_t pinged;
 	uint64_t key_id; /* identifies the encryption key with which the store was opened */
 	int64_t disk_seen;    /* when the disk was last seen idle or making progress */
 	uint64_t disk_synced; /* host->synced at the previous check for a hung disk */
 	int64_t space_at;	/* when the free space was last measured */
 	uint64_t js_life;   /* life number of the newest natsd-js that has opened a group */
-	/* Deadline for a restarted natsd-js to reopen its groups, after which this server does not
-	 * lead the rest; 0: none. */
+	/* Deadline for a restarted natsd-js to reopen its groups; 0: none.  This server gives up
+	 * leading any group that is not reopened by then. */
 	int64_t reopen_end;
 	bool announced;	 /* READY was sent */
 	bool blocked;	 /* the ring to natsd-js was full */
@@ -121,7 +124,7 @@ void groups_apply_mode(const struct groups *, struct group *);
 /* command.c */
 void group_free(struct group *);
 
-/* report_frames.c */
+/* Tells natsd-js that natsd-raft is ready (GROUP_READY).  Defined in report_frames.c. */
 void report_ready(struct groups *);
 int report_frame(struct groups *, struct frame_group);
 /* Records that this server has become leader; call it before the first message of the term. */

@@ -1,4 +1,5 @@
-/* The frames to natsd-js.  What cannot or need not be sent at once is deferred. */
+/* Sends natsd-js the groups' status, committed entries and snapshots, and reports on the other
+ * servers.  Frames that cannot or need not be sent at once are deferred. */
 #include "config.h"
 
 #include <sys/param.h>
@@ -283,7 +284,9 @@ report_group(struct groups *gs, struct group *g, bool status_due)
 	/* A leaving server that has handed the group over must not campaign again. */
 	if (gs->leaving != LEAVING_NO && g->raft->role != RAFT_LEADER && !g->raft->mode.observer)
 		groups_apply_mode(gs, g);
-	/* Try again, since the front may have been down at the election. */
+	/* After an election, the front must ping its routes once: natsd-js drops requests that
+	 * arrive before the PONG, since they may predate the election.  Ask for the ping now if the
+	 * front was down then. */
 	if (g->raft->role == RAFT_LEADER)
 		ping_routes(gs, stored_of(g)->took_over_at);
 	if (has_room(gs)) {

@@ -12,12 +12,14 @@
 
 #include "natsd-raft/core/raft.h"
 
-/* vouch_open - opens the list of servers; call it before entering the sandbox.  Returns the
- * descriptor, or -1 if there is no list. */
+/* vouch_open - opens the file, named by NATSD_TEST_VOUCHED, in which a test lists the running
+ * servers.  Call it before entering the sandbox.  Returns the descriptor, or -1 if there is no
+ * readable file. */
 int vouch_open(void);
 
-/* vouch_read_list - rereads, once per keep-alive period, the file in which a test lists the servers
- * that are running, and marks those as `vouched`.  Call it before raft_flush(). */
+/* vouch_read_list - rereads, once per keep-alive period, the file in which a test lists the running
+ * servers.  Listed servers do not count each other as down, however late their keep-alives are.
+ * Call it before raft_flush(). */
 void vouch_read_list(int file, struct raft_host *);
 
 #endif

@@ -7,12 +7,17 @@
 #include "common/reserve/reserve.h"
 #include "natsd-raft/log/log_reserve.h"
 
-#define LEAST_BYTES GROUP_RESERVE_BYTES /* a few small segments, and the logs' least budget */
-#define FREE_PART 8u			/* a larger reserve takes at most this fraction of the free space */
+/* Smallest size of the reserve: room for a few small journal segments and for the Raft logs'
+ * minimum disk budget. */
+#define LEAST_BYTES GROUP_RESERVE_BYTES
+/* The reserve grows beyond its minimum size only up to 1/8 of the free disk space. */
+#define FREE_PART 8u
 #define REVIEW_MS 10000
 #define WORK_MS 100
 
-/* The journal's file `synced` is the guard, since every release refuses a log in which it cannot read that file. */
+/* Opens the reserve of the Raft log.  While it holds data, the journal's file `synced` is made
+ * unreadable, so that releases that do not know the reserve refuse the log instead of reading
+ * incomplete files. */
 int
 log_reserve_open(struct log_reserve *r, struct disk *below, struct err *e)
 {
@@ -20,7 +25,9 @@ log_reserve_open(struct log_reserve *r, struct disk *below, struct err *e)
 	return (reserve_open(r->disk, DISK_ROOT, &(struct reserve_options){ .guard = JOURNAL_WITNESS }, e));
 }
 
-/* The reserve takes two generations of the held bytes, and the records that are written between them. */
+/* The wanted size of the reserve, for Raft logs of `held_bytes` in total.  It should hold two full
+ * copies of the logs, and the records written between the two.  It grows only up to 1/FREE_PART of
+ * the free space. */
 static uint64_t
 size_for(uint64_t held_bytes, uint64_t present_size, uint64_t free_bytes)
 {

@@ -1,8 +1,10 @@
 /*
- * log_reserve - the reserve (common/reserve/reserve.h) beneath the Raft log, so that the entry of a purge, the snapshots and the images
- * of a start are written after another program has filled the disk.
+ * log_reserve - the reserve (common/reserve/reserve.h) of the Raft log.  After another program has
+ * filled the disk, it still lets natsd-raft log a purge, write snapshots, and rewrite the groups'
+ * state when it starts.
  *
- * Its size follows what the groups hold.  The journal's thread resizes and drains it, since the main thread must not wait for the disk.
+ * Its size follows the amount of data in the groups.  The journal's thread resizes it and moves its
+ * data back to the real files, since the main thread must not wait for the disk.
  */
 #ifndef RAFT_LOG_LOG_RESERVE_H
 #define RAFT_LOG_LOG_RESERVE_H
@@ -12,18 +14,33 @@
 #include "common/journal/journal.h"
 
 struct log_reserve {
-	struct disk *disk; /* the journal writes through this one */
+	/* The disk that the journal uses: it wraps the real one, and diverts writes to the reserve
+	 * when that is full. */
+	struct disk *disk;
 	_Atomic uint64_t wanted; /* the size that the journal's thread is to give the reserve */
-	atomic_bool resize_failed; /* its last attempt changed nothing */
-	uint64_t peak;		 /* the most bytes that the groups have held since the last review */
+	/* The last attempt to resize the reserve failed, or left its size unchanged. */
+	atomic_bool resize_failed;
+	/* The largest total size of all groups' logs since the last periodic check whether the
+	 * reserve can shrink. */
+	uint64_t peak;
 	int64_t review_at, work_at; /* when the reserve may next shrink, and when work is next retried; in ms */
 };
 
 /*
- * log_reserve_open - `below` stays the caller's.  -1: the reason; log_reserve_free is still due.
- * log_reserve_will_grow - the reserve is too small for the bytes that the groups hold, and is expected to grow soon.
- * log_reserve_wants_work - call it in each turn, with the bytes that the groups hold and that the disk has free.
- * log_reserve_work - resizes or drains the reserve.  On the journal's thread, after log_reserve_wants_work returned true.
+ * In these functions, `held_bytes` is the size of all Raft logs, and `free_bytes` the free disk
+ * space.
+ *
+ * log_reserve_open - opens the reserve on the disk `below`, which the caller still owns.  Returns
+ * -1 on error; call log_reserve_free even then.
+ *
+ * log_reserve_will_grow - whether the reserve is too small for the logs, and is expected to grow
+ * soon.
+ *
+ * log_reserve_wants_work - updates the reserve's wanted size, and returns whether log_reserve_work
+ * should run.  Call it in each turn.
+ *
+ * log_reserve_work - on the journal's thread: moves the reserve's data back to the real files or,
+ * if it holds none, resizes it.
  */
 int log_reserve_open(struct log_reserve *, struct disk *below, struct err *);
 bool log_reserve_will_grow(struct log_reserve *, uint64_t held_bytes, uint64_t free_bytes);

@@ -1,8 +1,9 @@
 /*
- * A start without room to rewrite all groups goes on with the generation that the journal has.
+ * Continues the existing journal at a start when the disk has no room for a rewrite, which writes a
+ * full copy of every group and then frees all older records.
  *
- * A crash may have interrupted that generation, whose images then take space beside the records
- * that they were to replace.  So it is finished from the very byte at which it stopped.
+ * If a crash has interrupted a rewrite, its copies take space beside the records that they were to
+ * replace.  So that rewrite is finished from the exact byte at which it stopped.
  */
 #include "config.h"
 
@@ -20,7 +21,9 @@ snapshot_record(const struct raft *r)
 	return ((struct str){ (const char *)r->snapshot->bytes, r->snapshot->size });
 }
 
-/* Whether `part` has the group's snapshot and its first entries, or nothing yet. */
+/* Whether `part`, a copy of a group that a crash left unfinished in the journal, is a prefix of
+ * `whole`: it is empty, or has the same snapshot followed by the first entries of `whole`, if
+ * any. */
 static bool
 is_prefix(const struct raft *part, const struct raft *whole)
 {
@@ -32,7 +35,8 @@ is_prefix(const struct raft *part, const struct raft *whole)
 	    (part->log.last.index == part->snapshot->at.index || (last != NULL && last->term == part->log.last.term)));
 }
 
-/* Returns the group whose image was cut short at the end of the journal and can be continued, or NULL. */
+/* `image` is a partly written copy of a group, found at the end of the journal after a crash.
+ * Returns that group if writing the copy can be continued, else NULL. */
 static struct stored_group *
 interrupted_group(const struct raft_store *s, const struct stored_group *image)
 {
@@ -71,7 +75,8 @@ finish_image(struct stored_group *g, const struct replay_outcome *found)
 	store_end_image(g);
 }
 
-/* The bytes that the generation has yet to write. */
+/* The bytes still to be written to finish the interrupted rewrite of all groups into the
+ * journal. */
 static uint64_t
 missing_bytes(const struct raft_store *s, const struct replay_outcome *found)
 {

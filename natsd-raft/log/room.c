@@ -40,8 +40,9 @@ has_room(const struct raft_store *s, uint64_t bytes)
 }
 
 /*
- * Whether there is room to rewrite all groups, and for `more` bytes.  A quarter is added for the
- * unused ends of segments, and one segment for a restart on the way.
+ * Whether the disk has room to write a full copy of all groups to the journal, plus `more` bytes.
+ * A quarter is added for the unused ends of journal segments, and one segment in case natsd-raft
+ * restarts during the copy.
  */
 static bool
 has_room_for_images(const struct raft_store *s, uint64_t more)
@@ -51,7 +52,9 @@ has_room_for_images(const struct raft_store *s, uint64_t more)
 	return (has_room(s, bytes + bytes / 4 + small_segment(s) + more));
 }
 
-/* A rewrite that ran out of space would block every later record.  One no larger than other writes is always tried. */
+/* Whether there is space to compact the journal by rewriting all groups.  A rewrite that ran out of
+ * space would block every later record.  A very small one is always allowed, since it needs no more
+ * space than ordinary writes. */
 bool
 room_to_rewrite(const struct raft_store *s)
 {
@@ -82,7 +85,8 @@ room_runs_out(const struct raft_store *s, uint64_t generation_bytes)
 	return (generation_bytes >= held + held / 8 + small_segment(s) / 2 && !has_room_for_images(s, 2 * small_segment(s)));
 }
 
-/* On a full disk the logs move into the reserve with their next rewrite, so they count against it already. */
+/* The bytes of the reserve that are available for new entries.  The present size of the Raft logs
+ * is deducted, since on a full disk the journal's next compaction copies them into the reserve. */
 static uint64_t
 reserve_left(const struct raft_store *s)
 {

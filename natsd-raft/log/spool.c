@@ -1,12 +1,16 @@
-/* The way of a record into the journal, which never makes the writer wait. */
+/* Passes Raft records to the journal without blocking the caller: what the journal cannot take yet
+ * is queued in memory. */
 #include "config.h"
 
 #include <sys/param.h>
 
 #include "natsd-raft/log/store_priv.h"
 
-#define STAGE_BYTES ((size_t)1 << 20) /* stages keep their largest size */
-#define CRAMPED_STAGE_BYTES ((size_t)FIRST_SEGMENT_BYTES / 4 - 2048) /* four fit a segment, with their headers */
+/* Limit on the bytes buffered for one journal commit, since those buffers never shrink. */
+#define STAGE_BYTES ((size_t)1 << 20)
+/* Size of a commit on a nearly full disk: four, with their headers, fit into the journal's first
+ * segment. */
+#define CRAMPED_STAGE_BYTES ((size_t)FIRST_SEGMENT_BYTES / 4 - 2048)
 
 struct piece {
 	STAILQ_ENTRY(piece) link;
@@ -45,7 +49,9 @@ stage_bytes(const struct spool *s)
 	return (s->is_cramped ? CRAMPED_STAGE_BYTES : STAGE_BYTES);
 }
 
-/* One stage is never submitted, so that there is always one to fill.  Stages that wait together become one commit. */
+/* Hands the journal's current write buffer (stage) to the sync thread, which writes all waiting
+ * buffers as one commit.  Does nothing if no buffer would be left to fill, or if the disk is nearly
+ * full and an earlier buffer is still being written. */
 static void
 submit_stage(struct spool *s, bool quietly)
 {

@@ -11,7 +11,8 @@
 #define REVIEW_MS 5000
 /* The journal counts as idle if less than this is written in REVIEW_MS. */
 #define QUIET_BYTES ((uint64_t)256 << 10)
-/* Limit on unsynced bytes while the groups are rewritten, since other records queue behind them. */
+/* To free old journal segments, each group's full state is written again.  That pauses while this
+ * many bytes are unsynced, since new log records queue behind them. */
 #define IMAGES_AHEAD ((uint64_t)2 << 20)
 
 /* ---- groups ---- */
@@ -174,11 +175,13 @@ lacks_images(const struct raft_store *s)
 }
 
 /*
- * Whether to begin a new generation: write a full copy (image) of every group, and release the
- * older records.  Images make up at most a third of all writes, or half on a nearly full disk, and
- * are put off while they would only copy a log that has grown.  Just after a compaction they are
- * small, so an early generation cheaply shortens the journal.  Each commit counts one extra sector
- * for its padding.
+ * Whether to begin a new generation of the journal: write a full copy of every group, and free all
+ * older records.
+ *
+ * That is due when the bytes written in this generation, plus a sector of padding per commit, are
+ * large compared with the copies.  Copies thus make up at most a third of all writes, or half on a
+ * nearly full disk, and none are made while the logs only grow.  If the logs are small, as after a
+ * compaction, copying is cheap and is done before options.generation_bytes is reached.
  */
 static bool
 generation_is_due(const struct raft_store *s)
@@ -241,7 +244,8 @@ raft_store_submit(struct raft_store *s)
 
 	if (review)
 		s->review_at = s->host->now + REVIEW_MS;
-	/* On a nearly full disk no segment is removed, since another program could take its space. */
+	/* Delete spare journal segments, unless the disk is nearly full: another program could then
+	 * take the freed space. */
 	if (review && !s->spool.is_cramped)
 		journal_trim(s->spool.journal);
 	journal_be_frugal(s->spool.journal, room_is_crowded(s) && !s->spool.is_cramped);
@@ -287,10 +291,11 @@ wait_for_disk(struct raft_store *s)
 /* ---- opening and closing ---- */
 
 /*
- * Writes the first records after the replay.  The mark of an orderly restart, which lets leaders keep
- * their terms, must work only once, so a later record is made durable first.  Then every group is
- * written in full, which frees the segments of earlier runs.  On a full disk, a rewrite that a crash
- * has interrupted is finished first.
+ * Writes the first journal records after the replay.  If the journal ends with the mark of an
+ * orderly restart, leaders keep their terms, but only once a newer record is durable, so that the
+ * next start cannot use the same mark again.  Then every group is written in full, which frees the
+ * segments of earlier runs.  On a full disk, a rewrite that a crash has interrupted is finished
+ * first.
  */
 static void
 begin_writing(struct raft_store *s, const struct replay_outcome *found)
@@ -346,7 +351,9 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 		return (NULL);
 	}
 	s->options.keys = NULL;
-	/* After a crash, free segments can hold records without the current key, and the replay does not read those. */
+	/* Wipe the journal once for each new encryption key.  After a crash, free segments may
+	 * still hold records in plaintext or under an old key, which the replay cannot notice
+	 * because it skips those segments. */
 	s->key_id = options->keys != NULL && options->keys->count > 0 ? coding_keys_id(options->keys) : 0;
 	if (s->key_id != 0 && s->key_id != s->wiped_key_id)
 		(void)journal_wipe(s->spool.journal);

@@ -44,10 +44,14 @@ struct raft_store_options {
 };
 
 /*
- * raft_store_open - restores all groups, without starting them.  The host's write() must lead to
- *	raft_store_write().  The disk stays the caller's.  Returns NULL and sets the error on failure.
- * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended.
- * raft_store_free - frees the groups too; what is not durable may be lost.
+ * raft_store_open - restores all groups, without starting them.  The host's write() callback must
+ * call raft_store_write().  The caller still owns the disk.  Returns NULL and sets the error on
+ * failure.
+ *
+ * raft_store_stop - waits at most two seconds for pending writes.  With `restart`, first saves the
+ * in-memory logs for the next natsd-raft, if the disk has room.
+ *
+ * raft_store_free - frees the store and its groups; what is not durable may be lost.
  */
 struct raft_store *raft_store_open(struct disk *, struct raft_host *,
     const struct raft_store_options *, struct err *);

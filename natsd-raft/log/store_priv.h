@@ -24,18 +24,20 @@ struct spool {
 	/* The byte position at which each journal commit in flight ends, indexed by the commit's
 	 * number modulo JOURNAL_STAGES. */
 	uint64_t submitted[JOURNAL_STAGES];
-	/* The disk is nearly full.  Commits are then small, so that they fill any segment well. */
+	/* The disk is nearly full.  Commits are then kept small, so that little space is left
+	 * unused at the end of each journal segment. */
 	bool is_cramped;
 };
 
 void spool_free(struct spool *);
 uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
-/* Like spool_write(), for a record whose first `from` bytes are the last in the journal. */
+/* Like spool_write(), but completes a partly written record: the journal already ends with its
+ * first `from` bytes. */
 uint64_t spool_write_from(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str, size_t from);
 /* Commits the queued records.  quietly: the journal's thread is not woken, because the caller syncs
  * with journal_run_here(). */
 void spool_submit(struct spool *, bool quietly);
-bool spool_is_light(struct spool *); /* one small commit is all that there is to sync */
+bool spool_is_light(struct spool *); /* Whether only one small journal commit waits to be synced. */
 uint64_t spool_synced(struct spool *);
 
 struct raft_store {
@@ -62,8 +64,11 @@ struct raft_store {
 		/* The last journal commit before the current rewrite of all groups began.  Once the
 		 * rewrite is durable, the journal is freed up to this commit. */
 		uint64_t releases;
-		bool has_ended;	   /* all its images are durable, or it was given up for lack of space */
-		bool is_inherited; /* an earlier run began it; this one has had no room for its own */
+		/* The rewrite of all groups is durable, or was given up for lack of space. */
+		bool has_ended;
+		/* This process is continuing the journal of an earlier one, because it has had no
+		 * disk space to start afresh with a full copy of all groups. */
+		bool is_inherited;
 	} generation;
 };
 
@@ -72,9 +77,12 @@ struct stored_group *store_group_new(struct raft_store *, struct str name);
 void store_group_free(struct stored_group *); /* for a group not in the store's list, or NULL */
 void store_list(struct stored_group *);
 void store_drop(struct stored_group *); /* unlists and frees the group; NULL is fine */
-void store_write_mark(struct raft_store *, uint16_t type, const uint64_t *words, size_t count); /* a record of no group */
+/* Writes a journal record that consists of `words` and belongs to the whole store, not to one
+ * group. */
+void store_write_mark(struct raft_store *, uint16_t type, const uint64_t *words, size_t count);
 void store_write_image(struct stored_group *); /* writes the group in full */
-void store_end_image(struct stored_group *);   /* writes the last record of such a full copy */
+/* Writes the record that ends a full copy of the group in the journal. */
+void store_end_image(struct stored_group *);
 
 /* room.c */
 uint64_t room_held_bytes(const struct raft_store *); /* the size of a full copy of all groups */
@@ -82,14 +90,20 @@ uint64_t room_held_bytes(const struct raft_store *); /* the size of a full copy 
  * streams' space was granted on the assumption of a small journal. */
 bool room_is_crowded(const struct raft_store *);
 bool room_to_rewrite(const struct raft_store *); /* a rewrite of all groups may begin */
-bool room_to_finish(const struct raft_store *, uint64_t missing_bytes); /* an interrupted rewrite may go on */
+/* Whether the disk has room to finish an interrupted rewrite of all Raft logs, which has
+ * `missing_bytes` left to write. */
+bool room_to_finish(const struct raft_store *, uint64_t missing_bytes);
 bool room_to_suspend(struct raft_store *); /* the logs of memory streams can be saved for a restart */
-/* Whether a rewrite would free space, given the bytes written since the last began, and will soon not fit. */
+/* Whether the journal should be compacted now, by rewriting all groups: that would free space, and
+ * the disk will soon have no room for it.  `generation_bytes` were written since the last rewrite
+ * began. */
 bool room_runs_out(const struct raft_store *, uint64_t generation_bytes);
 
 struct replay_outcome {
 	bool suspended; /* the last record is that of an orderly restart */
-	bool damaged;	/* records are missing, so further ones would be ignored without a new image */
+	/* Records are missing from the journal.  A replay would ignore records appended now, unless
+	 * their group is first written in full again. */
+	bool damaged;
 	struct stored_group *image; /* the journal ends in this unfinished copy of a group; or NULL */
 	struct buf record;	    /* the first bytes of an unfinished last record; or empty */
 };
@@ -99,9 +113,11 @@ struct journal *store_replay(struct raft_store *, struct disk *, struct replay_o
 void replay_outcome_free(struct replay_outcome *);
 
 /* resume.c */
-/* Writes the first records of a start that has no room to rewrite all groups. */
+/* Writes the first journal records after natsd-raft starts, if the disk has no room for the usual
+ * rewrite of all groups. */
 void resume_generation(struct raft_store *, const struct replay_outcome *);
-/* Saves what such a start has changed: each group's flags, and the logs of memory streams. */
+/* After a start without room to rewrite all groups, saves only what the start has changed: each
+ * group's flags, and the logs of memory streams. */
 void resume_save_groups(struct raft_store *);
 
 #endif
