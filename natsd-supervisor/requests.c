@@ -419,8 +419,9 @@ connect_requester(struct requests *r, const char *request, int token)
 	return (true);
 }
 
-/* Finds out what was requested by trying each request's socket.  If no command listens, the signal
- * was a repeat or the command has given up. */
+/* Handles the signal sent by a --signal command.  The command listens on a socket named after its
+ * request, so the request is identified by trying to connect to each possible name.  If none
+ * connects, the signal was a repeat or the command has given up. */
 static void
 on_signal(evutil_socket_t fd, short what, void *arg)
 {

@@ -12,7 +12,7 @@
 
 #define NO_LIMIT UINT64_MAX
 
-/* The limit that one group's directory states. */
+/* Reads the memory or CPU limit of the cgroup whose directory is `dir`; NO_LIMIT if it has none. */
 typedef uint64_t limit_fn(const char *dir);
 
 struct controller {
@@ -163,8 +163,8 @@ cgroup_can_poll(uint64_t cores, uint64_t quota, uint64_t workers, bool jetstream
 }
 
 #define WORKERS_MOST 128
-/* Bytes of the memory limit per front worker, since each has its own ring to natsd-js and its own
- * backlog. */
+/* By default the front gets at most one worker for this many bytes of the memory limit, since each
+ * worker needs memory for its own ring to natsd-js and its own backlog. */
 #define WORKER_MEMORY (UINT64_C(256) << 20)
 
 int64_t

@@ -24,12 +24,14 @@ uint64_t cgroup_quota(const char *membership, const char *root);
 uint64_t cgroup_processors(uint64_t cores, uint64_t quota);
 
 /*
- * cgroup_can_poll - whether threads may poll (common/base/waiter.h).  That takes two cores, and a
- * quota that covers all cores, or else a processor for each thread that can poll and one more.
+ * cgroup_can_poll - whether idle threads may poll before they sleep (common/base/waiter.h).  There
+ * must be at least two cores.  The CPU quota must cover all cores or, if that is less, one for each
+ * polling thread plus one.
  */
 bool cgroup_can_poll(uint64_t cores, uint64_t quota, uint64_t workers, bool jetstream);
 
-/* cgroup_workers - how many workers natsd-front gets by default under such limits. */
+/* cgroup_workers - the default number of front workers, given the usable processors and the memory
+ * limit. */
 int64_t cgroup_workers(int64_t processors, uint64_t memory);
 
 #endif

@@ -14,8 +14,9 @@
  * message, and for the rings, sockets and files of a starting program. */
 #define SPARE_DESCRIPTORS (CTL_FDS_MAX + 64U)
 
-/* Really opening the descriptors also grows the kernel's descriptor table now, and not while
- * clients wait for the hand-over. */
+/* Whether the supervisor has enough free descriptors to hold `sockets` sockets during a hand-over.
+ * It tests this by duplicating `any` that often, which also makes the kernel grow the descriptor
+ * table now instead of while clients wait. */
 bool
 parcel_has_descriptors(uint32_t sockets, int any)
 {

@@ -37,7 +37,8 @@ open_file(struct program *p, const char *path)
 
 /* ---- the other programs ---- */
 
-/* In a build tree every program stands in a folder of its own name. */
+/* Looks for the program in the build tree of our executable `own`, where each program is at
+ * <top>/<name>/<name>. */
 static bool
 in_build_tree(const char *name, const char *own, char path[PATH_MAX])
 {
@@ -178,8 +179,9 @@ program_started_as(const char *argv0, const struct program *own, char path[PATH_
 		snprintf(path, PATH_MAX, "%s", own->path);
 }
 
-/* The target must have our executable's name: a symbolic link named nats-server may now point to a
- * different server program, which must not be run. */
+/* Resolves the symbolic links in `started_as`, the path by which the supervisor was started, into
+ * `path`.  Returns false unless the resulting file has our executable's name: a link named
+ * nats-server may now point to a different server program, which must not be run. */
 bool
 program_resolve_start_path(const char *started_as, const struct program *own, char path[PATH_MAX])
 {

@@ -17,7 +17,7 @@
 #include "common/base/err.h"
 #include "common/base/role.h"
 
-struct file_id { /* zeros: no file */
+struct file_id { /* identifies a file by device and inode; all zero: no file */
 	dev_t dev;
 	ino_t ino;
 };
@@ -42,11 +42,14 @@ int program_open_own(struct program *, struct err *);
  * Falls back on own->path if argv0 does not lead to our executable. */
 void program_started_as(const char *argv0, const struct program *own, char path[PATH_MAX]);
 
-/* program_resolve_start_path - resolves `started_as` to the supervisor executable that it names now.  False: it
- * names none; `path` is unchanged, so that a broken link does not undo an upgrade. */
+/* program_resolve_start_path - sets `path` to the executable to which `started_as`, the path by
+ * which the supervisor was started, leads now.  Returns false if there is none, or its file name is
+ * not the supervisor's.  `path` then keeps its value, so that a broken symbolic link does not undo
+ * an upgrade. */
 bool program_resolve_start_path(const char *started_as, const struct program *own, char path[PATH_MAX]);
 
-/* program_is_beside - whether a role's executable was found by its place relative to `own`. */
+/* program_is_beside - whether the role's executable is in the same build tree or installation as
+ * `own`, the path of the supervisor's executable.  If not, the one in LIBEXECDIR is used. */
 bool program_is_beside(enum role, const char *own);
 
 /* program_open - opens the executable now installed for a role.  -1: it cannot be executed.

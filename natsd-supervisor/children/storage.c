@@ -21,12 +21,17 @@
 #include "natsd-supervisor/children/switching.h"
 #include "natsd-supervisor/platform/process.h"
 
-#define OTHER_MEMORY_MAX ((uint64_t)1 << 30) /* for caches, rings and connections */
+/* Half of a container's memory limit, but at most this much, is withheld from memory streams and
+ * left for caches, rings and connections. */
+#define OTHER_MEMORY_MAX ((uint64_t)1 << 30)
 #define SMALL_LIMIT ((uint64_t)256 << 20)
 #define FILE_LIMIT_MIN ((uint64_t)64 << 20)
-#define FILE_LIMIT_MESSAGES 16u /* of max_payload */
+/* The limit on file sizes (ulimit -f) must be at least this many times max_payload. */
+#define FILE_LIMIT_MESSAGES 16u
 #define BUDGET_MIN ((uint64_t)2 << 20)
-#define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
+/* Bytes of the volatile store that are set aside for its journal and reserve, on top of the
+ * streams' data. */
+#define STORE_OVERHEAD ((uint64_t)16 << 20)
 #define DEFAULT_DIRS_MAX 1000u
 
 /* The part of a disk or of memory that streams may fill; indexes and framing need the rest. */
@@ -68,7 +73,11 @@ open_named(struct storage *st, const struct options *o, struct err *e)
 	return (store_home_find(&st->home, st->store_dir, e) != 0 ? -1 : open_dirs(st, e));
 }
 
-enum default_dir { DIR_OWN, DIR_SPARE /* absent, or a single server's */, DIR_OF_MEMBER };
+enum default_dir {
+	DIR_OWN,      /* the directory was last used under this server's name */
+	DIR_SPARE,    /* it is missing or unused, or was last used by another standalone server */
+	DIR_OF_MEMBER /* it was last used by a cluster member with another name */
+};
 
 static enum default_dir
 classify(const struct storage *st, struct str name)
@@ -89,7 +98,9 @@ classify(const struct storage *st, struct str name)
 	return (last.clustered ? DIR_OF_MEMBER : DIR_SPARE);
 }
 
-/* Opens the first free directory of that kind.  Its number; 0: there is none; -1. */
+/* Locks and opens the first default store directory (<tmp>/nats, <tmp>/nats-2, ...) that is of this
+ * `kind` and not locked by another server.  Returns its number from 1, 0 if there is none, or -1 on
+ * error. */
 static int
 open_first(struct storage *st, const char *tmp, struct str name, enum default_dir kind, struct err *e)
 {
@@ -98,8 +109,10 @@ open_first(struct storage *st, const char *tmp, struct str name, enum default_di
 			snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats", tmp);
 		else
 			snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats-%u", tmp, number);
+		/* An unnamed server looks for its old store only up to the first missing
+		 * directory, so that removing <tmp>/nats gives it an empty store. */
 		if (name.n == 0 && kind == DIR_OWN && access(st->store_dir, F_OK) != 0)
-			break; /* removing nats gives a server without a name an empty store */
+			break;
 		if (store_home_find(&st->home, st->store_dir, e) != 0)
 			return (-1);
 		if (classify(st, name) != kind)
@@ -113,7 +126,9 @@ open_first(struct storage *st, const char *tmp, struct str name, enum default_di
 	return (0);
 }
 
-/* One of nats, nats-2, nats-3...: tests of applications start servers side by side, and again in any order. */
+/* Without a store_dir, opens one of nats, nats-2, nats-3... in the temporary directory, preferring
+ * one last used under this server name.  Tests of applications run several servers at once, and
+ * restart them in any order. */
 static int
 open_default(struct storage *st, struct str name, struct err *e)
 {
@@ -156,7 +171,8 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 	return (0);
 }
 
-/* The part of a container's limit for memory streams.  A small cluster member needs a quarter for its Raft logs. */
+/* How many bytes of a container's memory limit the memory streams may use.  On a cluster member
+ * with a small limit they get a quarter instead of half, since the Raft logs need a quarter too. */
 static uint64_t
 streams_part(uint64_t limit, bool clustered)
 {
@@ -165,7 +181,9 @@ streams_part(uint64_t limit, bool clustered)
 	return (limit - MIN(limit / 2, OTHER_MEMORY_MAX));
 }
 
-/* Only in a cluster do memory streams outlast their server, so only a member can have some of an earlier release. */
+/* Whether this is a cluster member whose store comes from a release before 1.0.0.  It may have
+ * memory streams sized for that release's default limit.  A single server cannot, since only in a
+ * cluster do memory streams outlast a server's restart. */
 static bool
 is_early_member(const struct storage *st)
 {
@@ -180,9 +198,12 @@ is_early_member(const struct storage *st)
 }
 
 /*
- * In a container the default capacity leaves room for everything else.  Earlier releases left none.  Their members
- * keep that, and elsewhere natsd-js can extend the store for streams that need it.  An operator who sets a limit may
- * use all memory.
+ * Creates the volatile store, and sets the default for max_memory_store.
+ *
+ * In a container, unless that option is set, the store gets only part of the memory, to leave room
+ * for the programs; natsd-js can extend it for streams that need more.  A cluster member whose
+ * files date from before 1.0.0 is not restricted, since its memory streams may rely on the larger
+ * default of those releases.
  */
 static int
 open_memory(struct storage *st, const struct options *o, struct err *e)
@@ -210,7 +231,8 @@ open_memory(struct storage *st, const struct options *o, struct err *e)
 	return (0);
 }
 
-/* An outbox that the limit on file sizes makes smaller needs the smaller budgets of a container of that size. */
+/* Creates the shared memory of natsd-js's outbox.  If the limit on file sizes makes it smaller than
+ * usual, JetStream's memory budgets are reduced as if the server had only that much memory. */
 static int
 open_outbox(struct storage *st, const struct options *o, struct err *e)
 {
@@ -289,7 +311,9 @@ fit(const struct options *o, int64_t *bytes, const char *option, uint64_t part)
 		*bytes /= 2;
 }
 
-/* The programs, socket buffers and large messages do not shrink with the limit, so the caches make room for them. */
+/* The most bytes that the subject cache or the write cache gets by default under this memory limit.
+ * The fraction is smaller under a small limit, of which code, socket buffers and large messages
+ * take a larger part. */
 static uint64_t
 cache_part(uint64_t limit)
 {
@@ -318,7 +342,10 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 	fit(o, &o->subject_cache, "subject_cache", cache_part(st->memory_limit));
 	fit(o, &o->write_cache, "write_cache", cache_part(st->memory_limit));
 	fit(o, &o->ring_bytes, "ring_bytes", (st->budget != 0 ? st->budget : st->memory_limit) / 16);
-	if (st->contained) /* halving leaves more than max_payload */
+	/* In a container, the default max_pending is halved until it is within a bound.  That bound
+	 * is at least twice max_payload, so that halving never takes max_pending below
+	 * max_payload. */
+	if (st->contained)
 		fit(o, &o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));
 	o->memory_limit = (int64_t)st->budget;
 	o->js_replaces = st->replaces;

@@ -199,8 +199,9 @@ read_creds(void *ctx)
 	c->fd = leaf_share_credentials(c->configured ? c->file : NULL, &c->why);
 }
 
-/* The front's leaf connection waits for these credentials, so if no reply can be sent, the front is
- * killed and restarted. */
+/* Sends the front the credentials that were read for a leaf remote, and starts the next read.  The
+ * leaf connection waits for this reply, so if it cannot be sent, the front is killed and
+ * restarted. */
 static void
 on_creds_read(void *ctx)
 {

@@ -52,7 +52,9 @@ restart_overdue(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (r->step == RESTART_WAIT && !r->target->awaited) /* another program delays the reload */
+	/* The restart waits for a reload to end.  If the front is not the program that delays it,
+	 * extend the deadline. */
+	if (r->step == RESTART_WAIT && !r->target->awaited)
 		set_deadline(s, step_timeout_ms());
 	else if (r->step == RESTART_RESERVE)
 		restart_finish(s, "natsd-front was not replaced, since the memory for its connections was not reserved in time");
@@ -83,8 +85,9 @@ send_retire(struct supervised *front, bool cancel)
 	supervise_flush(front);
 }
 
-/* Asks the front to count its connections, once no reload is running.  An upgrade has a shorter
- * deadline than the watchdog, because missing it only cancels the replacement and kills nothing. */
+/* Begins to replace the front, once no reload is running, by asking it how many connections it can
+ * hand over.  In an upgrade, the wait for the answer is shorter than the watchdog's timeout.  That
+ * is safe because a timeout here only cancels the replacement, and kills no process. */
 void
 front_change_begin(struct supervise *s)
 {

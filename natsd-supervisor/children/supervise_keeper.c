@@ -1,8 +1,9 @@
 /*
- * supervise_keeper - when the keeper runs, its directories, and its sockets to the front.
+ * supervise_keeper - decides whether natsd-keeper is needed, opens its directories, and creates its
+ * sockets to the front.
  *
- * A reload may start it.  Once started it stays, and is replaced when it needs another directory,
- * since its sandbox cannot be widened.
+ * A reload may start the keeper.  Once started it stays, and is replaced when it needs another
+ * directory, since its sandbox cannot be widened.
  */
 #include "config.h"
 

@@ -176,8 +176,8 @@ begin_change(struct supervise *s)
 	}
 }
 
-/* Continues a restart that waited for a reload.  If the reload ended because the front died,
- * restart_lost() continues it instead. */
+/* Continues the restart of a program that was put off until a reload had ended.  Does nothing if
+ * that program has died meanwhile; restart_lost() handles that case. */
 void
 restart_resume(struct supervise *s)
 {

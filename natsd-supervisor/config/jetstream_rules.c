@@ -192,7 +192,9 @@ jetstream_check(const struct options *o, struct err *e)
 	if (o->jetstream && a->system_account != ACCESS_NO_ACCOUNT &&
 	    a->accounts[a->system_account].jetstream.enabled)
 		return (err_set(e, "Not allowed to enable JetStream on the system account"));
-	if (o->js_cluster_size > 0) /* an account's limits are for all servers together */
+	/* In a cluster, an account's limits cover all servers together, so they are not checked
+	 * against this server's storage limits. */
+	if (o->js_cluster_size > 0)
 		return (check_clustered(o, e));
 	if (check_account_limits(o, e) != 0)
 		return (err_wrap(e, "Error enabling jetstream on configured accounts"));
@@ -236,7 +238,8 @@ check_domain_change(const struct options *old, const struct options *next, struc
 	    old->mqtt_port != 0 ? "MQTT" : "an operator"));
 }
 
-/* Lowered storage limits are not checked here but by natsd-js, which knows how much is stored. */
+/* Returns -1 if a reload changes a JetStream option in a way that needs a restart, else 0.  Lowered
+ * storage limits are checked by natsd-js instead, which knows how much is stored. */
 int
 jetstream_check_reload(const struct options *old, const struct options *next, struct err *e)
 {

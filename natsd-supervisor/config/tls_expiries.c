@@ -58,8 +58,8 @@ authorities_until(const struct tls_options *t)
 	return (earliest);
 }
 
-/* Adds the line for one file.  trusting: for a CA file, its tls block; NULL for a certificate
- * chain. */
+/* Adds a line with a certificate file's expiry time to the list.  For a CA file, `trusting` is the
+ * tls block that names it; for a certificate chain it is NULL. */
 static int
 add(struct list *l, const char *block, const char *file, const char *pem, const struct tls_options *trusting)
 {
