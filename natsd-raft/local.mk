@@ -10,7 +10,7 @@ natsd_raft_libraft_a_SOURCES = \
 	natsd-raft/core/compaction.c natsd-raft/core/history.c natsd-raft/core/lineage.c natsd-raft/core/check.c \
 	natsd-raft/log/store.h natsd-raft/log/store_priv.h \
 	natsd-raft/log/store.c natsd-raft/log/spool.c natsd-raft/log/log_reserve.h natsd-raft/log/log_reserve.c natsd-raft/log/replay.c natsd-raft/log/resume.c \
-	natsd-raft/log/room.c
+	natsd-raft/log/disk_room.c
 RAFT_LIBS = natsd-raft/libraft.a $(COMMON_LIBS)
 
 natsdexec_PROGRAMS += natsd-raft/natsd-raft

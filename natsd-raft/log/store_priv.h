@@ -84,7 +84,7 @@ void store_write_image(struct stored_group *); /* writes the group in full */
 /* Writes the record that ends a full copy of the group in the journal. */
 void store_end_image(struct stored_group *);
 
-/* room.c */
+/* disk_room.c */
 uint64_t room_held_bytes(const struct raft_store *); /* the size of a full copy of all groups */
 /* Whether the journal is large compared with the free space.  It should then shrink, because the
  * streams' space was granted on the assumption of a small journal. */
