@@ -117,6 +117,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/route/route.h \
 	natsd-front/route/sightings.c natsd-front/route/sightings.h \
 	natsd-front/route/target.c \
+	natsd-front/route/receipt.c \
 	natsd-front/route/withdrawal.c \
 	natsd-front/route/urls.c \
 	natsd-front/event/event.c natsd-front/event/event.h \

@@ -79,7 +79,7 @@ struct frame_sub { /* interest in a subject, in one account */
 
 /*
  * With a serial number, which rises, the subscription is only *withdrawn*: this server's clients and other servers no longer
- * find it, but it takes what links still bring, until a plain UNSUB removes it or a SUB renews it.  When no route has more
+ * find it, but it takes what links still bring, until a plain UNSUB removes it or a SUB renews it.  When no link has more
  * such messages, a HEARD with the id FRAME_HEARD_WITHDRAWN has that number, or a later one, in `change`.
  */
 struct frame_unsub {

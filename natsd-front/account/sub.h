@@ -47,7 +47,7 @@ enum interest_source {
 /* What a publisher on another worker has to know of a subscription's connection. */
 enum sub_trait {
 	SUB_SURE = 1, /* no permissions are asked for its deliveries */
-	SUB_WITHDRAWN = 2, /* SUB_ROLE: it takes no messages of this server's clients (struct frame_unsub) */
+	SUB_WITHDRAWN = 2, /* SUB_ROLE, SUB_REMOTE: it takes no messages of this server's clients (route/withdrawal.c) */
 };
 
 /* A queue member's permissions, where they deny some of its subjects: publishers of any worker try that member last. */

@@ -28,6 +28,14 @@ struct link_timing {
 	bool close_when_late; /* the option "write_timeout: close" */
 };
 
+/* the wait for the PONG that shows that the other server has read our unsubscribes (route/receipt.c) */
+struct link_receipt {
+	struct mono unsubscribed; /* when we last sent an unsubscribe; 0: none since `asked` */
+	struct mono asked;	  /* when we sent the PING; 0: none is awaited */
+	struct mono active;	  /* when conn->in_msgs was last seen to differ from `in_msgs` */
+	uint64_t in_msgs;
+};
+
 struct server_link MEMBERS(
 	KEPT(const struct link_kind *kind, conn.kind)
 	DERIVED(struct conn *conn)
@@ -60,6 +68,10 @@ struct server_link MEMBERS(
 	/* when we sent the PING that tests whether the link has survived our own hand-over; 0: no
 	 * such PING is unanswered */
 	TRANSIENT(struct mono probed)
+	TRANSIENT(struct link_receipt receipt)
+	/* array of struct sub *, oldest first: subscriptions that are still in their account's
+	 * trie, but no longer in conn->subs (link_withdraw_sub()) */
+	TRANSIENT(struct buf withdrawn)
 
 	/* The route, leaf or gateway code sets the members below. */
 	DERIVED(struct link_timing timing)

@@ -92,7 +92,9 @@ remote_is_on_path(const struct delivery *d, const struct sub *s)
 		return (from == NULL || may_reach_leaf(d, s->link));
 	if (d->via != NULL)
 		return (false);
-	if (from == NULL || from->relayed)
+	if (from == NULL)
+		return ((sub_traits(s) & SUB_WITHDRAWN) == 0);
+	if (from->relayed)
 		return (true);
 	if (from->link->source == INTEREST_ROUTE)
 		return (false);

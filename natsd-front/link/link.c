@@ -117,6 +117,8 @@ op_ping(void *ctx)
 	struct conn *c = ctx;
 
 	link_pause_on_ping(c->link, c->parser.remark);
+	if (c->link->kind->ping != NULL)
+		c->link->kind->ping(c->link, c->parser.remark);
 	interest_update(c->worker);
 	conn_put(c, "PONG\r\n", 6);
 	return (next(c));
@@ -238,14 +240,21 @@ link_start_pings(struct server_link *l)
 }
 
 struct mono
-link_send_ping(struct server_link *l, struct str line)
+link_count_ping(struct server_link *l)
 {
 	struct mono now = mono_now();
 
 	if (buf_add(&l->pings, &now.ns, sizeof(now.ns)) != 0)
 		conn_no_memory(l->conn, REASON_WRITE_ERROR, "a ping");
-	else
-		conn_put(l->conn, line.p, line.n);
+	return (now);
+}
+
+struct mono
+link_send_ping(struct server_link *l, struct str line)
+{
+	struct mono now = link_count_ping(l);
+
+	conn_put(l->conn, line.p, line.n);
 	return (now);
 }
 
@@ -303,7 +312,7 @@ link_attach(struct server_link *l, const struct link_kind *kind, struct conn *c)
 
 	l->kind = kind;
 	l->conn = c;
-	l->pings = BUF_INIT(INT32_MAX);
+	l->pings = l->withdrawn = BUF_INIT(INT32_MAX);
 	l->reported = c->worker->shared->links->observed;
 	c->link = l;
 	if (line_max < UINT32_MAX / LINE_FACTOR)

@@ -34,6 +34,8 @@ struct link_kind {
 	bool (*holds_msg)(struct server_link *, const struct parser_pub *);
 	/* Handles -ERR; NULL: the link is closed. */
 	void (*error)(struct server_link *, struct str text);
+	/* Called on PING, before the PONG is sent, with the first letter of its argument or 0. */
+	void (*ping)(struct server_link *, char remark);
 	void (*pong)(struct server_link *); /* called on PONG, after conn->rtt_ns is updated */
 };
 
@@ -73,6 +75,7 @@ void link_ping_since(struct server_link *, int64_t time);
  * sending.
  */
 struct mono link_send_ping(struct server_link *, struct str line);
+struct mono link_count_ping(struct server_link *); /* the same, but the caller writes the line */
 void link_ping_due(struct conn *);
 /* link_count_slow - counts the link as a slow consumer in its worker's statistics (the
  * conn_kind.slow callback). */
@@ -115,6 +118,15 @@ bool link_read_sub(struct server_link *, bool added, struct str line, unsigned w
 void link_apply_sub(struct server_link *, struct account *, const struct link_sub *);
 void link_drop_subs(struct server_link *, bool (*unwanted)(const struct sub *, void *), void *);
 void link_write_sub(struct server_link *, const char *verb, const struct link_sub *);
+
+/*
+ * link_withdraw_sub - like link_apply_sub() for an RS- line, but the subscription goes on taking
+ *	messages from other links.  False: nothing was done, so call link_apply_sub().
+ * link_drop_withdrawn - removes the subscriptions in the first `bytes` of l->withdrawn.
+ *	link_drop_subs() removes all of them.
+ */
+bool link_withdraw_sub(struct server_link *, const struct link_sub *);
+void link_drop_withdrawn(struct server_link *, size_t bytes);
 
 /*
  * The steps of link_write_sub(), for a line that another thread formats.

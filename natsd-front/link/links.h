@@ -30,6 +30,13 @@ struct gateway_hooks {
 	bool (*deliver)(struct worker *, struct account *, const struct msg *);
 };
 
+/* One worker's part in a round of PINGs on leaf and gateway connections (route/receipt.c). */
+struct receipt_round {
+	uint64_t begun;		/* the number of the last round that this worker has begun */
+	_Atomic uint64_t ended; /* and of the last one that it has ended; any worker reads it */
+	uint32_t conns_at, server_conns_at; /* no connection in an earlier slot is awaited */
+};
+
 struct link_worker_state { /* one worker's flags and scratch buffers for links */
 	/* Link work is queued for this worker.  Written under links_lock(). */
 	_Alignas(64) atomic_bool has_post;
@@ -40,6 +47,9 @@ struct link_worker_state { /* one worker's flags and scratch buffers for links *
 	 * cluster_turn() checks again in each turn.
 	 */
 	bool routes_are_fenced;
+	/* A link is awaited until this time, so cluster_turn() looks at it in each turn; 0: none. */
+	struct mono receipt_due;
+	struct receipt_round round;
 	unsigned nwaking;
 	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	struct buf queues; /* queue groups of the message being delivered: an array of struct str */
@@ -71,6 +81,12 @@ struct links_control { /* the state that only ROUTE_WORKER may access */
 	bool may_not_connect;
 	/* Each struct dial that awaits a socket from the supervisor, by token. */
 	struct id_table asking;
+	/*
+	 * natsd-js numbers its withdrawals (route/withdrawal.c).  These are the number that waits
+	 * for the next round of PINGs, and the one that the current round confirms; 0: none.
+	 */
+	uint64_t withdrawal_asked, withdrawal_pinged;
+	uint64_t withdrawal_round; /* the result of receipts_ask() for withdrawal_pinged */
 };
 
 struct links_interest { /* the state of interest_set.c; guarded by links_lock() */
@@ -112,6 +128,7 @@ struct links {
 	 * (pause.h).
 	 */
 	atomic_uint unconfirmed, lost;
+	_Atomic uint64_t receipts_asked; /* the last result of receipts_ask() */
 
 	struct interest_observer *_Atomic observers;
 	/*

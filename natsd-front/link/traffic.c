@@ -186,6 +186,43 @@ link_apply_sub(struct server_link *l, struct account *a, const struct link_sub *
 		conn_no_memory(c, REASON_READ_ERROR, "a subscription");
 }
 
+/*
+ * Queue subscriptions are not kept, since a job that finds no member is passed on (trail.h).  Nor is
+ * any on a server without leaf nodes and gateways, where routes' subscriptions are not reported.
+ */
+bool
+link_withdraw_sub(struct server_link *l, const struct link_sub *line)
+{
+	struct sub *s;
+
+	if (line->queue.n != 0 || line->origin.n != 0 || line->any_origin || (l->reported & INTEREST_BIT(l->source)) == 0)
+		return (false);
+	if ((s = sub_map_find(&l->conn->subs, line->key)) == NULL || buf_add(&l->withdrawn, &s, sizeof(struct sub *)) != 0)
+		return (false);
+	s->traits |= SUB_WITHDRAWN;
+	sub_map_remove(&l->conn->subs, s);
+	report(l, s, -1);
+	return (true);
+}
+
+void
+link_drop_withdrawn(struct server_link *l, size_t bytes)
+{
+	struct worker *w = l->conn->worker;
+	struct sub *s;
+
+	for (size_t at = 0; at < bytes && at < l->withdrawn.len; at += sizeof(struct sub *)) {
+		memcpy(&s, l->withdrawn.data + at, sizeof(struct sub *));
+		trie_remove(s->account->trie, &s->node);
+		w->hooks->interest_changed(w, s->account, sub_subject(s), false);
+		sub_retire(w->shared->qsbr, s);
+	}
+	if (bytes < l->withdrawn.len)
+		buf_drop_front(&l->withdrawn, bytes);
+	else
+		buf_free(&l->withdrawn);
+}
+
 void
 link_report_subs(struct server_link *l)
 {
@@ -208,6 +245,7 @@ link_drop_subs(struct server_link *l, bool (*unwanted)(const struct sub *, void 
 			unsubscribe(l, s);
 			at--;
 		}
+	link_drop_withdrawn(l, SIZE_MAX);
 }
 
 size_t
@@ -254,6 +292,8 @@ link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s
 	if (log_traces())
 		conn_log(l->conn, LOG_LVL_TRACE, "->> [%.*s]", (int)n - 2, line);
 	conn_wrote(l->conn, n);
+	if (s->weight == 0)
+		l->receipt.unsubscribed = l->conn->worker->now;
 }
 
 /* ---- messages ---- */

@@ -96,12 +96,6 @@ ping_routes(struct worker *w, int64_t time)
 	cluster_ping(cluster_of(w), time);
 }
 
-static void
-confirm_withdrawal(struct worker *w, uint64_t number)
-{
-	cluster_confirm_withdrawal(cluster_of(w), number);
-}
-
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
 	.drain = order_input,
@@ -113,7 +107,7 @@ static const struct worker_hooks hooks = {
 	.outlet_towards = outlet_towards,
 	.follow_prefix = follow_prefix,
 	.ping_routes = ping_routes,
-	.confirm_withdrawal = confirm_withdrawal,
+	.confirm_withdrawal = cluster_confirm_withdrawal,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 	.role_ended = snapshot_role_ended,

@@ -283,6 +283,7 @@ turn_next_wake(const struct worker *w)
 		earlier(&when, w->stop_by);
 	earlier(&when, w->retire.look_at);
 	earlier(&when, w->replies_due);
+	earlier(&when, cluster_next_turn(w));
 	if (w->mqtt != NULL)
 		earlier(&when, mqtt_next_turn(w));
 	earlier(&when, gather_next(w->gather));

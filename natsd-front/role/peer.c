@@ -454,8 +454,8 @@ on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	if (a == NULL)
 		return (err_set(e, "UNSUB in account %u, which does not exist", f.account));
 	if (f.tail.serial != 0) {
-		interest_withdraw(w->shared->interest, w->shared, p->index, a, f.sid);
 		w->hooks->confirm_withdrawal(w, f.tail.serial);
+		interest_withdraw(w->shared->interest, w->shared, p->index, a, f.sid);
 		return (0);
 	}
 	subject = interest_unsub(w->shared->interest, w->shared, p->index, a, f.sid);

@@ -99,18 +99,21 @@ void cluster_report_add(struct route_report *all, uint32_t n, struct route_repor
 uint32_t cluster_report_finish(struct route_report *all, uint32_t n);
 void cluster_report_free(struct route_report *, uint32_t n);
 
-/* cluster_of - returns the state of the cluster's routes, which the functions below take.  NULL on
- * any worker but ROUTE_WORKER, which manages that state. */
+/*
+ * cluster_confirm_withdrawal - tells natsd-js, in a later turn, when no link is expected to bring
+ *	more messages for the subscriptions that it has withdrawn up to `number` (struct frame_unsub).
+ *	Call it just before withdrawing one.  The server need not have routes.
+ * cluster_next_turn - when cluster_turn() has to run at the latest; 0: no such time.
+ */
+void cluster_confirm_withdrawal(struct worker *, uint64_t number);
+struct mono cluster_next_turn(const struct worker *);
+
+/* cluster_of - NULL except on ROUTE_WORKER.  The functions below need the result. */
 struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_lame_duck(struct cluster *);
 /* cluster_ping - sends a PING on each route that has sent none since `time` (monotonic ns). */
 void cluster_ping(struct cluster *, int64_t time);
-/*
- * cluster_confirm_withdrawal - tells natsd-js, in a later turn, when no route can bring more
- * messages for the subscriptions that it has withdrawn up to `number` (struct frame_unsub).
- */
-void cluster_confirm_withdrawal(struct cluster *, uint64_t number);
 /*
  * cluster_report_subs - adds the routes' subscriptions to the server's interest counts, once
  * another kind of link needs them (link_report_subs()).

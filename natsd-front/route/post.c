@@ -121,6 +121,16 @@ route_send_line(struct route *r, struct link_line *line)
 }
 
 void
+route_queue_ping(struct route *r, struct str line)
+{
+	links_lock(r->cluster->links);
+	r->post |= POST_LINES; /* keeps send_text() from writing a PING that is not yet counted */
+	send_text(r, line);
+	route_mail(r)->pings++;
+	links_unlock(r->cluster->links);
+}
+
+void
 route_ping_since(struct route *r, int64_t time)
 {
 	const struct worker *w = r->cluster->w;
@@ -221,18 +231,23 @@ send_lines(struct route *r)
 {
 	int64_t ping_since;
 	struct buf lines;
+	unsigned pings;
 
 	if (!route_has(r, POST_LINES))
 		return;
 	links_lock(r->cluster->links);
 	lines = route_mail(r)->lines;
 	ping_since = route_mail(r)->ping_since;
+	pings = route_mail(r)->pings;
+	route_mail(r)->pings = 0;
 	route_mail(r)->lines = BUF_INIT(lines.max);
 	route_mail(r)->ping_since = 0;
 	(void)take(r, POST_LINES);
 	links_unlock(r->cluster->links);
 	if (ping_since != 0)
 		link_ping_since(route_link(r), ping_since);
+	for (; pings > 0; pings--)
+		(void)link_count_ping(route_link(r));
 	if (log_traces())
 		trace_subs(route_conn(r), buf_str(&lines));
 	link_put(route_link(r), buf_str(&lines));
@@ -287,7 +302,8 @@ obey(struct route *r, struct worker *w)
 
 	send_lines(r);
 	if (confirms)
-		withdrawal_ping(r);
+		withdrawal_confirm(r);
+	withdrawal_end_forwarding(r);
 	if (route_has(r, POST_CLOSED))
 		conn_close(c, r->verdict);
 	if (take(r, POST_TOO_LONG))
@@ -430,28 +446,38 @@ attend(struct route *r)
 bool
 cluster_is_due(const struct worker *w)
 {
-	return (w->shared->cluster != NULL && links_worker_state(w)->routes_are_due);
+	return (w->shared->links != NULL && links_worker_state(w)->routes_are_due);
+}
+
+struct mono
+cluster_next_turn(const struct worker *w)
+{
+	return (w->shared->links != NULL ? links_worker_state(w)->receipt_due : (struct mono){ 0 });
 }
 
 void
 cluster_turn(struct worker *w)
 {
 	struct cluster *cl = w->shared->cluster;
+	struct link_worker_state *own = w->shared->links != NULL ? links_worker_state(w) : NULL;
 	struct route *r, *next;
 
-	if (cl == NULL || (!links_worker_state(w)->routes_are_due && !links_worker_state(w)->routes_are_fenced))
+	if (own == NULL || (!own->routes_are_due && !own->routes_are_fenced && own->receipt_due.ns == 0))
 		return;
-	links_worker_state(w)->routes_are_due = false;
-	links_worker_state(w)->routes_are_fenced = false;
-	if (w == cl->w) {
+	own->routes_are_due = false;
+	own->routes_are_fenced = false;
+	own->receipt_due.ns = 0;
+	if (cl != NULL && w == cl->w) {
 		for (r = LIST_FIRST(&cluster_roster(cl)->routes); r != NULL; r = next) {
 			next = LIST_NEXT(r, in_cluster);
 			attend(r);
 		}
-		withdrawal_turn(cl);
-	} else {
+	} else if (cl != NULL) {
 		receive_routes(cl, w);
 	}
+	if (w->index == ROUTE_WORKER)
+		withdrawal_turn(w);
+	receipts_turn(w);
 	for (uint32_t at = 0; (r = route_next_of(w, &at)) != NULL;)
 		obey(r, w);
 }

@@ -61,7 +61,8 @@ on_interest(struct server_link *l, bool added, struct str text)
 	    !link_read_sub(l, added, text, any_origin && !added ? words & LINK_ACCOUNT : words, &line))
 		return;
 	line.any_origin = any_origin;
-	route_take_sub(r, &line);
+	if (added || !route_own(r)->withdrawal.peer_withdraws || !link_withdraw_sub(l, &line))
+		route_take_sub(r, &line);
 }
 
 /* The topic of an MQTT message that is on its way to a member of a shared subscription; or empty. */
@@ -120,7 +121,6 @@ on_pong(struct server_link *l)
 	struct route *r = (struct route *)l;
 
 	compression_apply(l, route_options(r)->cluster_compression, route_own(r)->compression);
-	withdrawal_take_pong(r);
 	if (route_facts(r)->member == NULL || route_own(r)->has_answered)
 		return;
 	route_own(r)->has_answered = true;
@@ -260,6 +260,7 @@ static const struct link_kind link_kind = {
 	.interest = on_interest,
 	.msg = on_msg,
 	.holds_msg = fence_holds_input,
+	.ping = withdrawal_on_ping,
 	.pong = on_pong,
 };
 

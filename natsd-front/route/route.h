@@ -49,7 +49,7 @@ enum route_post_bit {
 	 * never cleared.  Once it is set, a new route may take this one's place in the route pool.
 	 */
 	POST_CLOSED = 1 << 5,
-	/* Send a PING after the queued lines.  The PONG clears the bit (withdrawal.c). */
+	/* Send a PING after the queued lines.  The end of the wait clears the bit (withdrawal.c). */
 	POST_CONFIRM = 1 << 10,
 
 	/* Requests to ROUTE_WORKER: */
@@ -95,6 +95,13 @@ struct fence {
 	bool has_read;
 };
 
+struct route_withdrawal { /* see withdrawal.c */
+	bool peer_forwards;  /* the other server has sent "PING forwarding", and not yet "PING done" */
+	bool peer_withdraws; /* it has sent "PING withdraw", and not yet "PING confirm" */
+	uint64_t round;	     /* we send "PING done" when this result of receipts_ask() is in; 0: none */
+	size_t round_bytes;  /* the part of server_link.withdrawn that is removed then */
+};
+
 /* The part of a route that only the worker in route.holder may access. */
 struct route_own MEMBERS(
 	/* Must be first.  server_link.h lists the members that other workers may read. */
@@ -105,11 +112,7 @@ struct route_own MEMBERS(
 	TRANSIENT(bool is_waiting)
 	DERIVED(bool has_answered) /* a PONG has arrived since the handshake ended */
 	TRANSIENT(struct fence fence)
-	/*
-	 * When we sent the PING whose PONG confirms that the other server has seen our unsubscribes
-	 * (withdrawal.c); 0: none is outstanding.
-	 */
-	TRANSIENT(struct mono confirm_ping)
+	TRANSIENT(struct route_withdrawal withdrawal)
 	/* The JSON of the other server's CONNECT, kept to check the login again after a reload. */
 	KEPT(struct buf connect, route.connect)
 );
@@ -152,6 +155,7 @@ struct route_mail {
 	/* The connection while it moves between workers; else conn is NULL. */
 	struct local_move arrival;
 	struct buf lines;
+	unsigned pings; /* the number of PINGs among the lines */
 	/* Send a PING unless one was sent since this time (monotonic ns); 0: no request. */
 	int64_t ping_since;
 	struct buf forgotten; /* uint32_t: the accounts whose subscriptions are to be dropped */
@@ -246,12 +250,6 @@ struct cluster_control {
 	/* The worker that gets the first pooled route of the next server that joins. */
 	unsigned next_worker;
 	uint64_t last_target; /* the last target.number given out */
-	/*
-	 * natsd-js numbers its requests to confirm that all routes have seen its unsubscribes.
-	 * These are the number that waits for the next round of PINGs, and the one that the current
-	 * round confirms; 0: none.
-	 */
-	uint64_t withdrawal_asked, withdrawal_pinged;
 	bool lame;
 };
 
@@ -427,6 +425,7 @@ void route_collect(void *cluster, struct worker *);
 
 /* route_send_line - sends the line's JSON as an INFO, and frees the line. */
 void route_send_line(struct route *, struct link_line *);
+void route_queue_ping(struct route *, struct str line); /* in order with our subscriptions */
 void route_ping_since(struct route *, int64_t time);
 
 /*
@@ -452,14 +451,35 @@ void fence_hold_output(struct route *, struct str subject);
 bool fence_holds_input(struct server_link *, const struct parser_pub *);
 void fence_turn(struct route *);
 
+/* ---- receipt.c ---- */
+
+/*
+ * On the link's worker, within cluster_turn():
+ * receipt_ask - sends a PING, whose PONG shows that the other server has read all earlier lines.
+ * receipt_is_awaited - false once the PONG has come or the link is given up.  With `expects_more`,
+ *	the wait goes on after the PONG.  While it is true, cluster_turn() runs in each turn.
+ */
+void receipt_ask(struct server_link *);
+bool receipt_is_awaited(struct server_link *, bool expects_more);
+
+/*
+ * For the leaf and gateway connections of all workers:
+ * receipts_ask - has them confirm the unsubscribes that were reported so far.  Returns the number
+ *	of the round.  At its end, cluster_turn() runs on each worker.
+ * receipts_are_in - the round has ended, and this worker has handled the messages that came before.
+ */
+uint64_t receipts_ask(struct worker *);
+bool receipts_are_in(struct worker *, uint64_t round);
+void receipts_turn(struct worker *);
+
 /* ---- withdrawal.c ---- */
 
-void withdrawal_turn(struct cluster *);
+void withdrawal_turn(struct worker *); /* on ROUTE_WORKER */
 
 /* On the route's worker: */
-/* Sends the PING whose PONG confirms our unsubscribes; call after sending the queued lines. */
-void withdrawal_ping(struct route *);
-void withdrawal_take_pong(struct route *);
+void withdrawal_confirm(struct route *); /* for POST_CONFIRM; call after sending the queued lines */
+void withdrawal_on_ping(struct server_link *, char remark);
+void withdrawal_end_forwarding(struct route *); /* sends "PING done", if that is due */
 
 /* ---- greeting.c ---- */
 

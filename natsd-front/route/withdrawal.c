@@ -1,95 +1,148 @@
 /*
  * Tells natsd-js when no more messages are on their way to the subscriptions that it has withdrawn.
  *
- * Each route gets a PING after the RS- lines, so its server sends nothing for those subscriptions
- * after the PONG.  One round of pings runs at a time, and covers all withdrawals up to its
- * beginning.  It has no deadline; natsd-js has one.
+ * Each link gets a PING after the unsubscribes (receipt.c).  One round of pings runs at a time, and
+ * covers all withdrawals up to its beginning.  Messages may also be on their way to a routed server,
+ * from its own leaf nodes and gateways, so a natsd there takes part:
+ *
+ *	PING withdraw, RS- ...	->	it passes the unsubscribes on, and refuses its own clients,
+ *					but still forwards what its links bring
+ *	PING confirm, PING	->	it pings its leaf nodes and gateways
+ *	<- PING forwarding, PONG	so this PONG does not end our wait
+ *	<- PING done			they have answered, and it has removed the subscriptions
+ *
+ * A server without such links sends only PONGs, as do earlier releases, which ignore arguments of
+ * PING.  A client's RS- may fall between "withdraw" and "confirm" too; a message that is still
+ * forwarded for it is dropped here, like one that has crossed the RS-.
  */
 #include "config.h"
 
 #include "natsd-front/role/peer.h"
 #include "natsd-front/route/route.h"
 
-/* ---- on ROUTE_WORKER ---- */
+/* ---- our withdrawals, on ROUTE_WORKER ---- */
+
+static struct route *
+first_route(const struct worker *w)
+{
+	const struct cluster *cl = cluster_of(w);
+
+	return (cl != NULL ? LIST_FIRST(&cluster_roster(cl)->routes) : NULL);
+}
+
+/* Any worker may read from a link whether it leads to a natsd (server_link.h). */
+static void
+tell_natsd_routes(const struct worker *w, struct str ping)
+{
+	for (struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster))
+		if (route_facts(r)->member != NULL && link_knows_trails((const struct server_link *)r))
+			route_queue_ping(r, ping);
+}
 
 void
-cluster_confirm_withdrawal(struct cluster *cl, uint64_t number)
+cluster_confirm_withdrawal(struct worker *w, uint64_t number)
 {
-	if (cl == NULL)
+	struct links *links = w->shared->links;
+
+	if (links == NULL || w->index != ROUTE_WORKER)
 		return;
-	cluster_control(cl)->withdrawal_asked = number;
-	route_wake(cl->w, ROUTE_WORKER);
+	if (links_control(links)->withdrawal_asked == 0)
+		tell_natsd_routes(w, STR("PING withdraw\r\n"));
+	links_control(links)->withdrawal_asked = number;
+	route_wake(w, ROUTE_WORKER);
 }
 
 static bool
-awaits_pong(const struct cluster *cl)
+awaits_route(const struct worker *w)
 {
-	const struct route *r;
-
-	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+	for (const struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster))
 		if (route_has(r, POST_CONFIRM) && !route_has(r, POST_CLOSED))
 			return (true);
 	return (false);
 }
 
 static void
-begin_round(struct cluster *cl)
+begin_round(struct worker *w, struct links_control *control)
 {
-	struct route *r;
-
-	cluster_control(cl)->withdrawal_pinged = cluster_control(cl)->withdrawal_asked;
-	cluster_control(cl)->withdrawal_asked = 0;
-	interest_update(cl->w);
-	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+	control->withdrawal_pinged = control->withdrawal_asked;
+	control->withdrawal_asked = 0;
+	interest_update(w);
+	tell_natsd_routes(w, STR("PING confirm\r\n"));
+	for (struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster))
 		if (route_facts(r)->member != NULL)
-			route_post(r, cl->w, POST_CONFIRM);
-	/* Make sure that another turn checks whether all PINGs are answered: if there are no
-	 * routes, no PONG will wake this worker. */
-	route_wake(cl->w, ROUTE_WORKER);
-}
-
-static void
-end_round(struct cluster *cl)
-{
-	struct frame_heard confirmed = { .account = ACCOUNT_SYSTEM, .id = FRAME_HEARD_WITHDRAWN,
-		.change = cluster_control(cl)->withdrawal_pinged };
-
-	cluster_control(cl)->withdrawal_pinged = 0;
-	/*
-	 * Read the other workers' rings first.  That orders the confirmation after the messages
-	 * that those workers have sent to natsd-js.
-	 */
-	cl->w->hooks->drain(cl->w);
-	peer_send_heard(cl->w, &confirmed);
+			route_post(r, w, POST_CONFIRM);
+	control->withdrawal_round = receipts_ask(w);
 }
 
 void
-withdrawal_turn(struct cluster *cl)
+withdrawal_turn(struct worker *w)
 {
-	if (cluster_control(cl)->withdrawal_pinged != 0 && !awaits_pong(cl))
-		end_round(cl);
-	if (cluster_control(cl)->withdrawal_pinged == 0 && cluster_control(cl)->withdrawal_asked != 0)
-		begin_round(cl);
+	struct links_control *control = links_control(w->shared->links);
+
+	if (control->withdrawal_pinged != 0 && !awaits_route(w) && receipts_are_in(w, control->withdrawal_round)) {
+		peer_send_heard(w, &(struct frame_heard){ .account = ACCOUNT_SYSTEM, .id = FRAME_HEARD_WITHDRAWN,
+		    .change = control->withdrawal_pinged });
+		control->withdrawal_pinged = 0;
+	}
+	if (control->withdrawal_pinged == 0 && control->withdrawal_asked != 0)
+		begin_round(w, control);
 }
 
 /* ---- the route's worker ---- */
 
 void
-withdrawal_ping(struct route *r)
-{
-	if (route_own(r)->confirm_ping.ns == 0)
-		route_own(r)->confirm_ping = link_send_ping(route_link(r), STR("PING\r\n"));
-}
-
-void
-withdrawal_take_pong(struct route *r)
+withdrawal_confirm(struct route *r)
 {
 	struct worker *w = route_conn(r)->worker;
 
-	if (route_own(r)->confirm_ping.ns == 0 || route_link(r)->pinged < route_own(r)->confirm_ping.ns)
+	if (route_link(r)->receipt.asked.ns == 0)
+		receipt_ask(route_link(r));
+	if (receipt_is_awaited(route_link(r), route_own(r)->withdrawal.peer_forwards))
 		return;
-	route_own(r)->confirm_ping.ns = 0;
 	worker_publish(w);
 	r->post &= ~(unsigned)POST_CONFIRM;
 	route_wake(w, ROUTE_WORKER);
+}
+
+static void
+take_confirm(struct route *r)
+{
+	struct route_withdrawal *state = &route_own(r)->withdrawal;
+
+	state->peer_withdraws = false;
+	if (route_link(r)->withdrawn.len == 0)
+		return;
+	state->round_bytes = route_link(r)->withdrawn.len;
+	state->round = receipts_ask(route_conn(r)->worker);
+	(void)link_send_ping(route_link(r), STR("PING forwarding\r\n"));
+}
+
+void
+withdrawal_on_ping(struct server_link *l, char remark)
+{
+	struct route *r = (struct route *)l;
+	struct route_withdrawal *state = &route_own(r)->withdrawal;
+	/* "PING resume" (link/pause.h): a new front does not finish what its predecessor has begun. */
+	bool is_new_front = remark == 'r';
+
+	if (remark == 'w')
+		state->peer_withdraws = true;
+	if (remark == 'c' || is_new_front)
+		take_confirm(r);
+	if (remark == 'f')
+		state->peer_forwards = true;
+	if (remark == 'd' || is_new_front)
+		state->peer_forwards = false;
+}
+
+void
+withdrawal_end_forwarding(struct route *r)
+{
+	struct route_withdrawal *state = &route_own(r)->withdrawal;
+
+	if (state->round == 0 || !receipts_are_in(route_conn(r)->worker, state->round))
+		return;
+	state->round = 0;
+	link_drop_withdrawn(route_link(r), state->round_bytes);
+	(void)link_send_ping(route_link(r), STR("PING done\r\n"));
 }

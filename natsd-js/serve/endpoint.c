@@ -6,10 +6,6 @@
 #include "common/subject/subject.h"
 #include "natsd-js/serve/account.h"
 
-/* After unsubscribing, the longest wait for other servers to confirm that they have stopped
- * forwarding messages.  A hung server never confirms.  Meanwhile publishes find no responders, and
- * clients retry those for only twice this time. */
-#define WITHDRAWAL_NS (250 * NS_PER_MS)
 #define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
 
@@ -131,7 +127,7 @@ endpoints_withdraw(const struct endpoint *list)
 bool
 withdrawal_is_pending(const struct jetstream *js, uint64_t number)
 {
-	return (number > js->withdrawal_confirmed && js->now < (int64_t)number + WITHDRAWAL_NS);
+	return (number > js->withdrawal_confirmed);
 }
 
 void

@@ -56,13 +56,10 @@ void endpoint_open(struct endpoint **list, const struct endpoint_owner *, struct
 void endpoints_close(struct endpoint **list);
 
 /*
- * endpoints_withdraw - cancels these subscriptions at the front, but still serves messages that are
- * already on their way.  Returns a number for withdrawal_is_pending, or 0 if nothing was cancelled,
- * for example because the front is too old to support this.
- *
- * withdrawal_is_pending - whether such messages may still arrive over a route.
- *
- * endpoints_renew - subscribes again after endpoints_withdraw.
+ * endpoints_withdraw - unsubscribes, but still serves the messages that are on their way.  Returns
+ *	the withdrawal's number; 0: nothing was withdrawn, as with the front of an earlier release.
+ * withdrawal_is_pending - whether such messages may still arrive.  The caller limits its wait.
+ * endpoints_renew - undoes a withdrawal.
  */
 uint64_t endpoints_withdraw(const struct endpoint *list);
 bool withdrawal_is_pending(const struct jetstream *, uint64_t number);
