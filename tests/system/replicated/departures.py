@@ -1,16 +1,59 @@
 #!/usr/bin/env python3
-"""A leader that leaves in good order answers each request that clients of the cluster have sent to it."""
+"""A leader that leaves in good order answers each request that clients of other servers have sent to it."""
 
 import collections
+import contextlib
+import itertools
+import queue
 import signal
+import threading
 import time
 
-from harness import LONG, Skip, add, equal, true, wait_until
-from harness.cluster import META, Shared
+from harness import LONG, Skip, add, equal, gateways, leaves, topology, true, wait_until
+from harness.cluster import ACCOUNTS, META, Cluster, Session, Shared, eventually, frozen
+from harness.wire import HEADERS, Client
 
 WINDOW = 32
 ROUNDS = 16 if LONG else 4  # in one round, no publish may happen to be on its way
-ROUTE_SECONDS = 0.25  # for which a leader waits for the requests on their way
+ROUTE_SECONDS = 0.25  # for which a leader waits for a silent route, or for a leaf node
+STAGE_SECONDS = 1  # for which it waits at most
+LOGIN = HEADERS | {"user": "A", "pass": "A"}
+OUTSIDE_ACCOUNTS = "accounts { A { users: [{user: A, pass: A}] } }\n"
+
+
+class SlowRelay(topology.Relay):
+	"""Delays each direction of a route by `delay` seconds, once it has carried a message of account A."""
+
+	def __init__(self):
+		self.delay, self.queues, self.arrivals = 0, {}, []
+		super().__init__()
+
+	def forward(self, sink, data):
+		if sink not in self.queues and self.delay and b"RMSG A " in data:
+			self.queues[sink] = queue.SimpleQueue()
+			threading.Thread(target=self.deliver, args=(sink,), daemon=True).start()
+		if sink in self.queues:
+			self.queues[sink].put((time.monotonic() + self.delay, data))
+		else:
+			sink.sendall(data)
+
+	def deliver(self, sink):
+		with contextlib.suppress(OSError):
+			for due, data in iter(self.queues[sink].get, None):
+				time.sleep(max(0, due - time.monotonic()))
+				sink.sendall(data)
+				if b"RMSG A s.a " in data:
+					self.arrivals.append(time.monotonic())
+
+
+class SlowCluster(Cluster):
+	make_relay = SlowRelay
+
+
+class Hub(Cluster):
+	accounts = ACCOUNTS + leaves.listener() + gateways.config("c")
+
+
 shared = Shared()
 
 
@@ -147,6 +190,96 @@ def answers_all_after_a_pause_of_jetstream(c):
 	equal(unanswered, 0, "publishes without a reply")
 
 
+def count_unanswered(c, how, leader, js):
+	"""Publishes through one departure.  Returns the number without a reply, and when the departure began and ended."""
+	eventually(lambda: (m := js.attempt("s.a", timeout=30)) and not m.status, "the stream's subscription")
+	publisher, before, elected = Publisher(js), c.js.state()["messages"], count_elections(c, leader)
+	publish_until([publisher], lambda: publisher.outcomes["stored"] > WINDOW)
+	began = time.monotonic()
+	has_left = depart(c, how, leader)
+	publish_until([publisher], lambda: count_elections(c, leader) > elected)
+	ended = time.monotonic()
+	publish_until([publisher], has_left)
+	unanswered = settle([publisher])
+	c.recover()
+	if not unanswered:
+		equal(c.js.state()["messages"] - before, publisher.outcomes["stored"], "a refused publish is not stored")
+	return unanswered, began, ended
+
+
+def start_leaf(c):
+	"""Returns the new server, and the member of the cluster at which its publishes enter."""
+	leaf = c.enter_context(leaves.start(OUTSIDE_ACCOUNTS + leaves.block(leaves.remote(c.servers[0], "account: A", "A:A@"))))
+	leaves.leafs(c.servers[0], 1)
+	return leaf, c.servers[0]
+
+
+def start_gateway(c):
+	"""Like start_leaf()."""
+	far = c.enter_context(leaves.start(OUTSIDE_ACCOUNTS + gateways.config("far", c=gateways.gateway_port(c.servers[0]))))
+	eventually(lambda: all("far" in gateways.outbound(node) for node in c.servers), "the gateways for replies")
+	return far, eventually(lambda: next((node for node in c.servers if gateways.inbound(node)), None), "the gateway")
+
+
+def answers_all_from_outside(start):
+	"""The publishes enter the cluster at the leader or at another server, which forwards them over a route."""
+	with Hub() as c:
+		outside, entry = start(c)
+		bystander = c.others(entry)[0]
+		c.js.stream()
+		for how, leader in [("step_down", bystander), ("step_down", entry)] * ROUNDS + [("stop", bystander)]:
+			c.hosts()
+			c.elect(leader)
+			with Client(outside, LOGIN) as far, Client(leader, LOGIN) as near:
+				leaves.settle(far, near)
+			with Session(outside, "A") as js:
+				unanswered, began, ended = count_unanswered(c, how, leader, js)
+			if unanswered and ended - began > ROUTE_SECONDS:
+				raise Skip("the machine is too slow for the time that a leader waits")
+			equal(unanswered, 0, f"publishes without a reply at the {how} of {leader}, entering at {entry}")
+
+
+def answers_all_over_a_slow_route():
+	"""The round trip takes longer than a leader waits for a silent route."""
+	with SlowCluster(relayed=True) as c:
+		c.js.stream()
+		leader, other, _ = c.servers
+		c.elect(leader)
+		js = c.connect(other)
+		for node in c.servers:
+			node.relay.delay = 0.8 * ROUTE_SECONDS
+		unanswered, began, ended = count_unanswered(c, "step_down", leader, js)
+		times = sorted([began, ended, *(t for node in c.servers for t in node.relay.arrivals if began < t < ended)])
+		silence = max(b - a for a, b in itertools.pairwise(times))
+		if unanswered and (ended - began > STAGE_SECONDS or silence > 0.8 * ROUTE_SECONDS):
+			raise Skip("the machine is too slow for the time that a leader waits")
+		equal(unanswered, 0, "publishes without a reply")
+
+
+def does_not_wait_long_for_stalled_links():
+	"""Of several step-downs one must be quick, since any of them may be slow on a busy machine."""
+	def is_quick(leader, successor):
+		c.elect(leader)
+		began = time.monotonic()
+		c.js.api("STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": successor.name}})
+		return time.monotonic() - began < STAGE_SECONDS
+
+	with Hub() as c:
+		(leaf, _), (far, _) = start_leaf(c), start_gateway(c)
+		c.js.stream()
+		with frozen(leaf, "front"), frozen(far, "front"):
+			for node in c.servers:
+				eventually(lambda node=node: is_quick(node, c.others(node)[0]), f"a quick step-down of {node}")
+		leader, successor, hung = c.servers
+		c.elect(leader, META, "S")
+		with frozen(hung, "front"):
+			eventually(lambda: is_quick(leader, successor), "a quick step-down beside a hung server")
+
+
+add("publishes_of_a_leaf_node", lambda: answers_all_from_outside(start_leaf), server=False, natsd_only=True)
+add("publishes_through_a_gateway", lambda: answers_all_from_outside(start_gateway), server=False, natsd_only=True)
+add("publishes_over_a_slow_route", answers_all_over_a_slow_route, server=False, natsd_only=True)
+add("step_down_with_stalled_links", does_not_wait_long_for_stalled_links, server=False, natsd_only=True)
 add("lame_duck_with_a_busy_jetstream", lambda: shared.play(answers_all_after_a_pause_of_jetstream), server=False, natsd_only=True)
 add("step_down_to_a_stopped_server", lambda: shared.play(answers_all_without_the_preferred_successor),
     server=False, natsd_only=True)
