@@ -51,6 +51,8 @@ struct account {
 	_Atomic int64_t remote_conns, remote_leafs; /* its connections on other servers */
 	/* subscriptions from gateways: they are in the trie, but monitoring does not count them */
 	_Atomic uint64_t gateway_subs;
+	/* when one of its subscriptions was last withdrawn (route/withdrawal.c); any worker writes it */
+	_Atomic int64_t withdrawn_ns;
 	atomic_bool conns_event_due;
 	/* 0: the account's connections above its limit are not being closed; 1: a pass that closes
 	 * them is running (request/surplus.c); more: another pass has to follow */

@@ -200,6 +200,7 @@ link_withdraw_sub(struct server_link *l, const struct link_sub *line)
 	if ((s = sub_map_find(&l->conn->subs, line->key)) == NULL || buf_add(&l->withdrawn, &s, sizeof(struct sub *)) != 0)
 		return (false);
 	s->traits |= SUB_WITHDRAWN;
+	s->account->withdrawn_ns = l->conn->worker->now.ns;
 	sub_map_remove(&l->conn->subs, s);
 	report(l, s, -1);
 	return (true);

@@ -454,6 +454,7 @@ on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	if (a == NULL)
 		return (err_set(e, "UNSUB in account %u, which does not exist", f.account));
 	if (f.tail.serial != 0) {
+		a->withdrawn_ns = w->now.ns;
 		w->hooks->confirm_withdrawal(w, f.tail.serial);
 		interest_withdraw(w->shared->interest, w->shared, p->index, a, f.sid);
 		return (0);

@@ -27,6 +27,12 @@ look_again_by(const struct worker *w, struct mono time)
 
 /* ---- one link ---- */
 
+static bool
+is_leaf(const struct server_link *l)
+{
+	return (l->source == INTEREST_LEAF || l->source == INTEREST_HUB);
+}
+
 void
 receipt_ask(struct server_link *l)
 {
@@ -47,7 +53,7 @@ pong_deadline(const struct server_link *l)
 	int64_t silent_since;
 
 	memcpy(&oldest.ns, l->pings.data, sizeof(oldest.ns));
-	if (l->source == INTEREST_LEAF || l->source == INTEREST_HUB)
+	if (is_leaf(l))
 		return (mono_add_ns(oldest, WITHDRAWAL_NS));
 	silent_since = MAX(oldest.ns + l->conn->rtt_ns, l->receipt.active.ns);
 	return ((struct mono){ MIN(silent_since + WITHDRAWAL_NS, oldest.ns + STAGE_NS) });
@@ -86,14 +92,21 @@ leaf_or_gateway_at(const struct slots *conns, uint32_t slot)
 	return (c != NULL && c->link != NULL && c->kind != &route_kind && c->link->pinging ? c->link : NULL);
 }
 
-/* Skips links without a recent unsubscribe, such as the leaf connections of other accounts. */
+/* Clients unsubscribe all the time, so the account is tested too: its leaf nodes must not delay other accounts. */
+static bool
+may_have_got_withdrawal(const struct server_link *l, struct mono now)
+{
+	return (mono_diff_ns(now, l->receipt.unsubscribed) < STAGE_NS &&
+	    (!is_leaf(l) || now.ns - l->conn->account->withdrawn_ns < STAGE_NS));
+}
+
 static void
 ask_all(const struct slots *conns, struct mono now)
 {
 	for (uint32_t slot = 0; slot < conns->size; slot++) {
 		struct server_link *l = leaf_or_gateway_at(conns, slot);
 
-		if (l != NULL && mono_diff_ns(now, l->receipt.unsubscribed) < STAGE_NS)
+		if (l != NULL && may_have_got_withdrawal(l, now))
 			receipt_ask(l);
 	}
 }

@@ -276,10 +276,26 @@ def does_not_wait_long_for_stalled_links():
 			eventually(lambda: is_quick(leader, successor), "a quick step-down beside a hung server")
 
 
+def does_not_ask_leaf_nodes_of_other_accounts():
+	login = {"user": "LIMITED", "pass": "LIMITED"}
+	with Hub() as c, leaves.attempt(c.servers[0], **login) as leaf, Client(c.servers[0], login) as client:
+		c.js.stream()
+		leaf.auto_pong = False
+		leaf.until(b"PING\r\n")  # the next regular one is minutes away
+		for successor in c.servers * 2:
+			sid = client.sub("inbox")
+			leaf.until(b"LS+ inbox\r\n")
+			client.unsub(sid)
+			leaf.until(b"LS- inbox\r\n")
+			c.elect(successor)
+			true(b"PING" not in leaf.flush(), "the step-down has waited for the leaf node")
+
+
 add("publishes_of_a_leaf_node", lambda: answers_all_from_outside(start_leaf), server=False, natsd_only=True)
 add("publishes_through_a_gateway", lambda: answers_all_from_outside(start_gateway), server=False, natsd_only=True)
 add("publishes_over_a_slow_route", answers_all_over_a_slow_route, server=False, natsd_only=True)
 add("step_down_with_stalled_links", does_not_wait_long_for_stalled_links, server=False, natsd_only=True)
+add("step_down_beside_a_foreign_leaf_node", does_not_ask_leaf_nodes_of_other_accounts, server=False, natsd_only=True)
 add("lame_duck_with_a_busy_jetstream", lambda: shared.play(answers_all_after_a_pause_of_jetstream), server=False, natsd_only=True)
 add("step_down_to_a_stopped_server", lambda: shared.play(answers_all_without_the_preferred_successor),
     server=False, natsd_only=True)
