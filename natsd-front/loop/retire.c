@@ -401,6 +401,15 @@ retire_enter(struct worker *w, const struct local_retire *m)
 		pause_all(w);
 }
 
+/* The next front would neither confirm a withdrawal (route/withdrawal.c) nor keep it in force. */
+static bool
+confirms_withdrawal(const struct worker *w)
+{
+	struct links *links = w->shared->links;
+
+	return (links != NULL && w == links->w && links_control(links)->withdrawal_pinged != 0);
+}
+
 /*
  * Whether this worker has finished the present step of a hand-over.  RETIRE_REPLIES, the step that
  * delivers natsd-js's last replies, need not check natsd-js's ring: loop/turn.c has already read
@@ -414,7 +423,7 @@ is_done(struct worker *w)
 	case RETIRE_COUNT:
 		return (w->early == NULL && !any_client(w, is_logging_in) && !any_link_greets(w) && !mqtt_is_stalled(w));
 	case RETIRE_REQUESTS:
-		return (requests_are_done(w) && !w->congested);
+		return (requests_are_done(w) && !w->congested && !confirms_withdrawal(w));
 	case RETIRE_REPLIES:
 		return (!w->congested && (!w->retire.keeps || peer_pause_is_announced(w)));
 	case RETIRE_OUTPUT:

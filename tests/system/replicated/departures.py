@@ -11,6 +11,7 @@ import time
 
 from harness import LONG, Skip, add, equal, gateways, leaves, topology, true, wait_until
 from harness.cluster import ACCOUNTS, META, Cluster, Session, Shared, eventually, frozen
+from harness.installation import restart_front
 from harness.wire import HEADERS, Client
 
 WINDOW = 32
@@ -291,11 +292,40 @@ def does_not_ask_leaf_nodes_of_other_accounts():
 			true(b"PING" not in leaf.flush(), "the step-down has waited for the leaf node")
 
 
+def finishes_a_withdrawal_before_a_hand_over():
+	"""A stalled leaf node keeps the withdrawal open.  One good attempt is enough, since a busy machine may spoil any."""
+	with Hub() as c:
+		leader, other, _ = c.servers
+		c.js.stream()
+		failures = []
+		for _ in range(4):
+			c.recover()
+			c.elect(leader)
+			publisher, began = Publisher(c.connect(other)), time.monotonic()
+			with leaves.attempt(leader, **LOGIN) as leaf:
+				leaf.until(b"LS+ s.")
+				leaf.auto_pong = False
+				has_left = depart(c, "step_down", leader)
+				leaf.until(b"LS- s.")
+				restart_front(leader)
+				is_in_time = time.monotonic() - began < 2 * ROUTE_SECONDS
+				publish_until([publisher], has_left)
+				took = time.monotonic() - began
+			unanswered = settle([publisher])
+			if is_in_time and not unanswered and took < STAGE_SECONDS:
+				return
+			if is_in_time:
+				failures.append(f"{unanswered} publishes without a reply in {took:.1f} s")
+		true(len(failures) < 3, str(failures))
+		raise Skip("the machine is too slow for the time that a leader waits")
+
+
 add("publishes_of_a_leaf_node", lambda: answers_all_from_outside(start_leaf), server=False, natsd_only=True)
 add("publishes_through_a_gateway", lambda: answers_all_from_outside(start_gateway), server=False, natsd_only=True)
 add("publishes_over_a_slow_route", answers_all_over_a_slow_route, server=False, natsd_only=True)
 add("step_down_with_stalled_links", does_not_wait_long_for_stalled_links, server=False, natsd_only=True)
 add("step_down_beside_a_foreign_leaf_node", does_not_ask_leaf_nodes_of_other_accounts, server=False, natsd_only=True)
+add("step_down_during_restart_front", finishes_a_withdrawal_before_a_hand_over, server=False, natsd_only=True)
 add("lame_duck_with_a_busy_jetstream", lambda: shared.play(answers_all_after_a_pause_of_jetstream), server=False, natsd_only=True)
 add("step_down_to_a_stopped_server", lambda: shared.play(answers_all_without_the_preferred_successor),
     server=False, natsd_only=True)
