@@ -108,7 +108,8 @@ void cluster_report_free(struct route_report *, uint32_t n);
 void cluster_confirm_withdrawal(struct worker *, uint64_t number);
 struct mono cluster_next_turn(const struct worker *);
 
-/* cluster_of - NULL except on ROUTE_WORKER.  The functions below need the result. */
+/* cluster_of - returns the state of the cluster's routes, which the functions below take.  NULL on
+ * any worker but ROUTE_WORKER, which manages that state. */
 struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_lame_duck(struct cluster *);

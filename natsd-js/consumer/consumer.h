@@ -369,7 +369,7 @@ void consumer_drop_filter(struct js_consumer *);
 void consumers_drop_filters(struct js_stream *);
 
 /*
- * consumer_count - true: consumer_left is up to date, or the stream cannot be read.  false: it is being
+ * consumer_count - RESULT_OK: consumer_left is up to date, or the stream cannot be read.  Otherwise it is being
  *	counted in the background, and the consumer is woken afterwards.
  * consumer_count_for_reply - the same, and nothing is delivered between the count and the next call.
  * consumer_recount - after its position has moved, or a range of messages has gone.

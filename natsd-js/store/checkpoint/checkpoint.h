@@ -99,7 +99,6 @@ struct stream_files {
 	 * of the pattern that was last written to the stream's state file. */
 	uint32_t pattern_version;
 
-	/* Copied from the stream's catalogue entry when the store opened. */
 	/* The stream's subjects as the catalogue file listed them; NULL: none.  They are written to
 	 * it again if the stream's own files cannot be read. */
 	char *said;
