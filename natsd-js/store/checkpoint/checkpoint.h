@@ -103,7 +103,7 @@ struct stream_files {
 	 * it again if the stream's own files cannot be read. */
 	char *said;
 	uint32_t said_len;
-	int64_t used; /* the time of the last message */
+	int64_t used; /* the time of the last message, as the catalogue file had it */
 };
 
 /*
