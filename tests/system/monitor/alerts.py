@@ -553,7 +553,7 @@ def the_slower_of_two_new_copies_is_no_problem():
 		eventually(lambda: "desired" not in js.api("STREAM.INFO.S")["cluster"], "the end of the scale-up")
 		slow.signal_role("js", signal.SIGCONT)
 		found = problems(slow)
-		true(slow.copy_of("S")["messages"] < 3 * COPIED, "the copying was not seen")
+		true(wait_until(slow.copy_of, "a page after the pause", PATIENCE)["messages"] < 3 * COPIED, "the copying was not seen")
 		equal(found.get("stream_fault"), None)
 
 
