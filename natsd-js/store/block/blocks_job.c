@@ -131,9 +131,9 @@ blocks_cut_gone(struct stream *s, struct blocks_job *j)
 	if (j->gone == NULL)
 		return (-1);
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++) {
+		/* The state file records the block as removed, but its file stays while a
+		 * snapshot needs it. */
 		if (s->blocks->gone[i].held)
-			/* The state file records the block as removed, but its file stays while a
-			 * snapshot needs it. */
 			continue;
 		j->gone[j->gone_count] = s->blocks->gone[i];
 		j->gone[j->gone_count++].emptied &= !seqset_has(&s->blocks->replayed, s->blocks->gone[i].number);
