@@ -201,8 +201,12 @@ send_plan_text(struct requests *r)
 
 	for (size_t n; (n = MIN(r->plan_text.len - r->plan_sent, PLAN_PART_MAX)) > 0; r->plan_sent += n) {
 		memcpy(packet + 1, r->plan_text.data + r->plan_sent, n);
-		if (send(r->requester, packet, 1 + n, MSG_NOSIGNAL) == -1)
-			return (errno != EAGAIN);
+		if (send(r->requester, packet, 1 + n, MSG_NOSIGNAL) != -1)
+			continue;
+		if (errno == EAGAIN)
+			return (false);
+		shutdown(r->requester, SHUT_WR); /* no status may follow a truncated plan */
+		return (true);
 	}
 	return (poll(&(struct pollfd){ .fd = r->requester, .events = POLLOUT }, 1, 0) != 0);
 }
