@@ -272,7 +272,7 @@ void conn_resume(struct conn *, enum conn_pause);
 /* conn_run_waiting - once a turn: lists whose time or reason is over. */
 void conn_run_waiting(struct worker *);
 
-/* conn_by_timer - the connection whose wheel timer this is; conn_on_timer - it fired. */
+/* conn_on_timer - a connection's wheel timer has fired. */
 void conn_on_timer(struct wheel_timer *, void *worker);
 void conn_set_timer(struct conn *);
 
