@@ -36,6 +36,15 @@ struct link_receipt {
 	uint64_t in_msgs;
 };
 
+/* how far the exchange of PINGs in route/withdrawal.c has come on a route or gateway connection */
+struct link_withdrawal {
+	bool is_open;	     /* gateway: we have sent "PING withdraw", and not yet "PING confirm" */
+	bool peer_withdraws; /* the other server has sent the former, and not yet the latter */
+	bool peer_forwards;  /* it has sent "PING forwarding", and not yet "PING done" */
+	uint64_t round;	     /* we send "PING done" when this result of receipts_ask() is in; 0: none */
+	size_t round_bytes;  /* the part of server_link.withdrawn that is removed then */
+};
+
 struct server_link MEMBERS(
 	KEPT(const struct link_kind *kind, conn.kind)
 	DERIVED(struct conn *conn)
@@ -69,6 +78,7 @@ struct server_link MEMBERS(
 	 * such PING is unanswered */
 	TRANSIENT(struct mono probed)
 	TRANSIENT(struct link_receipt receipt)
+	TRANSIENT(struct link_withdrawal withdrawal)
 	/* array of struct sub *, oldest first: subscriptions that are still in their account's
 	 * trie, but no longer in conn->subs (link_withdraw_sub()) */
 	TRANSIENT(struct buf withdrawn)

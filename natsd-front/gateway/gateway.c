@@ -135,6 +135,7 @@ static const struct link_kind link_kind = {
 	.interest = wanted_on_interest,
 	.msg = on_msg,
 	.msg_line = on_msg_line,
+	.ping = withdrawal_on_ping,
 	.pong = on_pong,
 };
 

@@ -90,10 +90,13 @@ on_change(void *ctx, const struct interest_change *c)
 		reply_note_subscription(all, &c->key);
 	if (count != 0 && (int64_t)count != c->delta)
 		return;
-	LIST_FOREACH(g, &gateways_own(all)->conns, entry)
-		if (gateway_is_inbound(g) &&
-		    (!switch_account(g, c->key.account) || c->key.queue.n != 0))
-			write_sub(g, &c->key, count != 0);
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry) {
+		if (!gateway_is_inbound(g) || (switch_account(g, c->key.account) && c->key.queue.n == 0))
+			continue;
+		if (count == 0)
+			withdrawal_mark(&g->link, c->is_withdrawal);
+		write_sub(g, &c->key, count != 0);
+	}
 }
 
 void

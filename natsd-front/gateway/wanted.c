@@ -143,7 +143,8 @@ take_subscription(struct gateway *g, struct gateway_account *ga, const struct li
 
 	if (a != NULL) {
 		apply_waiting(g, ga, a);
-		link_apply_sub(&g->link, a, line);
+		if (!link_withdraw_sub(&g->link, line))
+			link_apply_sub(&g->link, a, line);
 	} else if (line->weight != 0) {
 		set_add(g, &ga->waiting, line->key, line);
 	} else {

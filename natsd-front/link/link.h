@@ -120,8 +120,9 @@ void link_drop_subs(struct server_link *, bool (*unwanted)(const struct sub *, v
 void link_write_sub(struct server_link *, const char *verb, const struct link_sub *);
 
 /*
- * link_withdraw_sub - like link_apply_sub() for an RS- line, but the subscription goes on taking
- *	messages from other links.  False: nothing was done, so call link_apply_sub().
+ * link_withdraw_sub - like link_apply_sub() for an RS- line that is part of a withdrawal, but the
+ *	subscription goes on taking messages from other links.  False: nothing was done, so call
+ *	link_apply_sub().
  * link_drop_withdrawn - removes the subscriptions in the first `bytes` of l->withdrawn.
  *	link_drop_subs() removes all of them.
  */

@@ -30,11 +30,11 @@ struct gateway_hooks {
 	bool (*deliver)(struct worker *, struct account *, const struct msg *);
 };
 
-/* One worker's part in a round of PINGs on leaf and gateway connections (route/receipt.c). */
+/* One worker's part in a round of PINGs on leaf or on gateway connections (route/receipt.c). */
 struct receipt_round {
 	uint64_t begun;		/* the number of the last round that this worker has begun */
 	_Atomic uint64_t ended; /* and of the last one that it has ended; any worker reads it */
-	uint32_t conns_at, server_conns_at; /* no connection in an earlier slot is awaited */
+	uint32_t slot;		/* no connection in an earlier slot is awaited */
 };
 
 struct link_worker_state { /* one worker's flags and scratch buffers for links */
@@ -49,7 +49,7 @@ struct link_worker_state { /* one worker's flags and scratch buffers for links *
 	bool routes_are_fenced;
 	/* A link is awaited until this time, so cluster_turn() looks at it in each turn; 0: none. */
 	struct mono receipt_due;
-	struct receipt_round round;
+	struct receipt_round leaf_round, gateway_round;
 	unsigned nwaking;
 	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	struct buf queues; /* queue groups of the message being delivered: an array of struct str */

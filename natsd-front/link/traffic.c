@@ -81,6 +81,7 @@ static void
 report(const struct server_link *l, const struct sub *s, int64_t delta)
 {
 	struct interest_change c = { .source = s->source, .delta = delta, .link = l, .by = l->conn->worker,
+		.is_withdrawal = (sub_traits(s) & SUB_WITHDRAWN) != 0,
 		.key = { s->account, leaf_cluster(l), sub_subject(s), sub_queue(s) } };
 
 	if (s->source >= INTEREST_ROUTE && (l->reported & INTEREST_BIT(s->source)) == 0)
@@ -188,13 +189,15 @@ link_apply_sub(struct server_link *l, struct account *a, const struct link_sub *
 
 /*
  * Queue subscriptions are not kept, since a job that finds no member is passed on (trail.h).  Nor is
- * any on a server without leaf nodes and gateways, where routes' subscriptions are not reported.
+ * any on a server that has no links from which it could forward, and so does not report them.
  */
 bool
 link_withdraw_sub(struct server_link *l, const struct link_sub *line)
 {
 	struct sub *s;
 
+	if (!l->withdrawal.peer_withdraws || line->weight != 0)
+		return (false);
 	if (line->queue.n != 0 || line->origin.n != 0 || line->any_origin || (l->reported & INTEREST_BIT(l->source)) == 0)
 		return (false);
 	if ((s = sub_map_find(&l->conn->subs, line->key)) == NULL || buf_add(&l->withdrawn, &s, sizeof(struct sub *)) != 0)

@@ -108,6 +108,15 @@ void cluster_report_free(struct route_report *, uint32_t n);
 void cluster_confirm_withdrawal(struct worker *, uint64_t number);
 struct mono cluster_next_turn(const struct worker *);
 
+/*
+ * Gateways take part in the confirmation of a withdrawal:
+ * withdrawal_mark - call it before each RS- to a gateway, so that the other server can tell a
+ *	withdrawal from an ordinary unsubscribe.  `is_relayed`: a routed server has withdrawn it.
+ * withdrawal_on_ping - the `ping` of their struct link_kind.
+ */
+void withdrawal_mark(struct server_link *, bool is_relayed);
+void withdrawal_on_ping(struct server_link *, char remark);
+
 /* cluster_of - returns the state of the cluster's routes, which the functions below take.  NULL on
  * any worker but ROUTE_WORKER, which manages that state. */
 struct cluster *cluster_of(const struct worker *);

@@ -303,7 +303,7 @@ obey(struct route *r, struct worker *w)
 	send_lines(r);
 	if (confirms)
 		withdrawal_confirm(r);
-	withdrawal_end_forwarding(r);
+	withdrawal_end_forwarding(route_link(r));
 	if (route_has(r, POST_CLOSED))
 		conn_close(c, r->verdict);
 	if (take(r, POST_TOO_LONG))

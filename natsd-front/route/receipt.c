@@ -3,7 +3,9 @@
  *
  * The receipt is the PONG for a PING that follows the unsubscribes: the other server sends nothing
  * for those subscriptions after it.  Routes are asked one by one.  Leaf and gateway connections are
- * asked in numbered rounds, in which each worker waits for its own.
+ * asked in numbered rounds, in which each worker waits for its own.  The two kinds advance
+ * separately: a gateway's answer depends on the other cluster's leaf nodes, so two clusters that ask
+ * at the same time would otherwise wait for each other.
  */
 #include "config.h"
 
@@ -36,9 +38,10 @@ is_leaf(const struct server_link *l)
 void
 receipt_ask(struct server_link *l)
 {
+	withdrawal_close(l);
 	l->receipt.unsubscribed.ns = 0;
 	l->receipt.asked = link_send_ping(l, STR("PING\r\n"));
-	(void)receipt_is_awaited(l, false); /* notes the messages so far, so that silence counts from now */
+	(void)receipt_is_awaited(l); /* notes the messages so far, so that silence counts from now */
 }
 
 /*
@@ -60,7 +63,7 @@ pong_deadline(const struct server_link *l)
 }
 
 bool
-receipt_is_awaited(struct server_link *l, bool expects_more)
+receipt_is_awaited(struct server_link *l)
 {
 	const struct conn *c = l->conn;
 	struct mono deadline = { 0 };
@@ -72,7 +75,7 @@ receipt_is_awaited(struct server_link *l, bool expects_more)
 	l->receipt.in_msgs = c->in_msgs;
 	if (l->pinged < l->receipt.asked.ns && l->pings.len != 0)
 		deadline = pong_deadline(l);
-	else if (expects_more)
+	else if (l->withdrawal.peer_forwards)
 		deadline = mono_add_ns(l->receipt.asked, STAGE_NS);
 	if (c->state == CONN_CLOSING || !mono_before(c->worker->now, deadline)) {
 		l->receipt.asked.ns = 0;
@@ -118,7 +121,7 @@ awaits_any(const struct slots *conns, uint32_t *slot)
 	for (; *slot < conns->size; ++*slot) {
 		struct server_link *l = leaf_or_gateway_at(conns, *slot);
 
-		if (l != NULL && receipt_is_awaited(l, false))
+		if (l != NULL && receipt_is_awaited(l))
 			return (true);
 	}
 	return (false);
@@ -140,33 +143,43 @@ receipts_ask(struct worker *w)
 	return (round);
 }
 
-void
-receipts_turn(struct worker *w)
+static void
+advance_round(struct worker *w, struct receipt_round *round, const struct slots *conns)
 {
-	struct receipt_round *round = &links_worker_state(w)->round;
 	uint64_t asked = w->shared->links->receipts_asked;
 
 	if (round->ended == asked)
 		return;
 	if (round->ended == round->begun) {
 		round->begun = asked;
-		round->conns_at = round->server_conns_at = 0;
+		round->slot = 0;
 		interest_update(w);
-		ask_all(&w->server_conns, w->now);
-		ask_all(&w->conns, w->now);
+		ask_all(conns, w->now);
 	}
-	if (awaits_any(&w->server_conns, &round->server_conns_at) || awaits_any(&w->conns, &round->conns_at))
+	if (awaits_any(conns, &round->slot))
 		return;
 	worker_publish(w);
 	round->ended = round->begun;
 	wake_all(w);
 }
 
-bool
-receipts_are_in(struct worker *w, uint64_t round)
+void
+receipts_turn(struct worker *w)
 {
+	advance_round(w, &links_worker_state(w)->leaf_round, &w->conns);
+	if (w->index == ROUTE_WORKER)
+		advance_round(w, &links_worker_state(w)->gateway_round, &w->server_conns);
+}
+
+bool
+receipts_are_in(struct worker *w, uint64_t round, bool with_gateways)
+{
+	const struct link_worker_state *workers = w->shared->links->rooms;
+
+	if (with_gateways && workers[ROUTE_WORKER].gateway_round.ended < round)
+		return (false);
 	for (unsigned i = 0; i < w->shared->nworkers; i++)
-		if (w->shared->links->rooms[i].round.ended < round)
+		if (workers[i].leaf_round.ended < round)
 			return (false);
 	/* The last messages from other workers' links may still be in the rings to this worker. */
 	w->hooks->drain(w);

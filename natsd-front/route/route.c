@@ -61,7 +61,7 @@ on_interest(struct server_link *l, bool added, struct str text)
 	    !link_read_sub(l, added, text, any_origin && !added ? words & LINK_ACCOUNT : words, &line))
 		return;
 	line.any_origin = any_origin;
-	if (added || !route_own(r)->withdrawal.peer_withdraws || !link_withdraw_sub(l, &line))
+	if (!link_withdraw_sub(l, &line))
 		route_take_sub(r, &line);
 }
 

@@ -95,13 +95,6 @@ struct fence {
 	bool has_read;
 };
 
-struct route_withdrawal { /* see withdrawal.c */
-	bool peer_forwards;  /* the other server has sent "PING forwarding", and not yet "PING done" */
-	bool peer_withdraws; /* it has sent "PING withdraw", and not yet "PING confirm" */
-	uint64_t round;	     /* we send "PING done" when this result of receipts_ask() is in; 0: none */
-	size_t round_bytes;  /* the part of server_link.withdrawn that is removed then */
-};
-
 /* The part of a route that only the worker in route.holder may access. */
 struct route_own MEMBERS(
 	/* Must be first.  server_link.h lists the members that other workers may read. */
@@ -112,7 +105,6 @@ struct route_own MEMBERS(
 	TRANSIENT(bool is_waiting)
 	DERIVED(bool has_answered) /* a PONG has arrived since the handshake ended */
 	TRANSIENT(struct fence fence)
-	TRANSIENT(struct route_withdrawal withdrawal)
 	/* The JSON of the other server's CONNECT, kept to check the login again after a reload. */
 	KEPT(struct buf connect, route.connect)
 );
@@ -456,30 +448,31 @@ void fence_turn(struct route *);
 /*
  * On the link's worker, within cluster_turn():
  * receipt_ask - sends a PING, whose PONG shows that the other server has read all earlier lines.
- * receipt_is_awaited - false once the PONG has come or the link is given up.  With `expects_more`,
- *	the wait goes on after the PONG.  While it is true, cluster_turn() runs in each turn.
+ * receipt_is_awaited - false once the PONG has come and the other server has stopped forwarding,
+ *	or the link is given up.  While it is true, cluster_turn() runs in each turn.
  */
 void receipt_ask(struct server_link *);
-bool receipt_is_awaited(struct server_link *, bool expects_more);
+bool receipt_is_awaited(struct server_link *);
 
 /*
  * For the leaf and gateway connections of all workers:
  * receipts_ask - has them confirm the unsubscribes that were reported so far.  Returns the number
  *	of the round.  At its end, cluster_turn() runs on each worker.
- * receipts_are_in - the round has ended, and this worker has handled the messages that came before.
+ * receipts_are_in - the round has ended for all links of those kinds, and this worker has handled
+ *	the messages that came before.
  */
 uint64_t receipts_ask(struct worker *);
-bool receipts_are_in(struct worker *, uint64_t round);
+bool receipts_are_in(struct worker *, uint64_t round, bool with_gateways);
 void receipts_turn(struct worker *);
 
 /* ---- withdrawal.c ---- */
 
 void withdrawal_turn(struct worker *); /* on ROUTE_WORKER */
 
-/* On the route's worker: */
+/* On the link's worker: */
 void withdrawal_confirm(struct route *); /* for POST_CONFIRM; call after sending the queued lines */
-void withdrawal_on_ping(struct server_link *, char remark);
-void withdrawal_end_forwarding(struct route *); /* sends "PING done", if that is due */
+void withdrawal_close(struct server_link *); /* sends a gateway "PING confirm", if that is due */
+void withdrawal_end_forwarding(struct server_link *); /* sends "PING done", if that is due */
 
 /* ---- greeting.c ---- */
 

@@ -11,6 +11,8 @@
  *	<- PING forwarding, PONG	so this PONG does not end our wait
  *	<- PING done			they have answered, and it has removed the subscriptions
  *
+ * The same exchange runs on gateway connections, for the leaf nodes of the other cluster.
+ *
  * A server without such links sends only PONGs, as do earlier releases, which ignore arguments of
  * PING.  A client's RS- may fall between "withdraw" and "confirm" too; a message that is still
  * forwarded for it is dropped here, like one that has crossed the RS-.
@@ -65,8 +67,8 @@ static void
 begin_round(struct worker *w, struct links_control *control)
 {
 	control->withdrawal_pinged = control->withdrawal_asked;
+	interest_update(w); /* withdrawal_mark() still needs withdrawal_asked */
 	control->withdrawal_asked = 0;
-	interest_update(w);
 	tell_natsd_routes(w, STR("PING confirm\r\n"));
 	for (struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster))
 		if (route_facts(r)->member != NULL)
@@ -79,16 +81,41 @@ withdrawal_turn(struct worker *w)
 {
 	struct links_control *control = links_control(w->shared->links);
 
-	if (control->withdrawal_pinged != 0 && !awaits_route(w) && receipts_are_in(w, control->withdrawal_round)) {
+	if (control->withdrawal_pinged != 0 && !awaits_route(w) && receipts_are_in(w, control->withdrawal_round, true)) {
 		peer_send_heard(w, &(struct frame_heard){ .account = ACCOUNT_SYSTEM, .id = FRAME_HEARD_WITHDRAWN,
 		    .change = control->withdrawal_pinged });
 		control->withdrawal_pinged = 0;
 	}
 	if (control->withdrawal_pinged == 0 && control->withdrawal_asked != 0)
 		begin_round(w, control);
+	for (uint32_t slot = 0; slot < w->server_conns.size; slot++) {
+		const struct conn *c = slots_at(&w->server_conns, slot);
+
+		if (c != NULL && c->link != NULL && c->link->source == INTEREST_GATEWAY)
+			withdrawal_end_forwarding(c->link);
+	}
 }
 
-/* ---- the route's worker ---- */
+void
+withdrawal_mark(struct server_link *l, bool is_relayed)
+{
+	if (!is_relayed && links_control(l->conn->worker->shared->links)->withdrawal_asked == 0) {
+		withdrawal_close(l);
+	} else if (!l->withdrawal.is_open && link_knows_trails(l)) {
+		l->withdrawal.is_open = true;
+		(void)link_send_ping(l, STR("PING withdraw\r\n"));
+	}
+}
+
+/* ---- the link's worker ---- */
+
+void
+withdrawal_close(struct server_link *l)
+{
+	if (l->withdrawal.is_open)
+		(void)link_send_ping(l, STR("PING confirm\r\n"));
+	l->withdrawal.is_open = false;
+}
 
 void
 withdrawal_confirm(struct route *r)
@@ -97,7 +124,7 @@ withdrawal_confirm(struct route *r)
 
 	if (route_link(r)->receipt.asked.ns == 0)
 		receipt_ask(route_link(r));
-	if (receipt_is_awaited(route_link(r), route_own(r)->withdrawal.peer_forwards))
+	if (receipt_is_awaited(route_link(r)))
 		return;
 	worker_publish(w);
 	r->post &= ~(unsigned)POST_CONFIRM;
@@ -105,30 +132,29 @@ withdrawal_confirm(struct route *r)
 }
 
 static void
-take_confirm(struct route *r)
+take_confirm(struct server_link *l)
 {
-	struct route_withdrawal *state = &route_own(r)->withdrawal;
+	struct link_withdrawal *state = &l->withdrawal;
 
 	state->peer_withdraws = false;
-	if (route_link(r)->withdrawn.len == 0)
+	if (l->withdrawn.len == 0)
 		return;
-	state->round_bytes = route_link(r)->withdrawn.len;
-	state->round = receipts_ask(route_conn(r)->worker);
-	(void)link_send_ping(route_link(r), STR("PING forwarding\r\n"));
+	state->round_bytes = l->withdrawn.len;
+	state->round = receipts_ask(l->conn->worker);
+	(void)link_send_ping(l, STR("PING forwarding\r\n"));
 }
 
 void
 withdrawal_on_ping(struct server_link *l, char remark)
 {
-	struct route *r = (struct route *)l;
-	struct route_withdrawal *state = &route_own(r)->withdrawal;
+	struct link_withdrawal *state = &l->withdrawal;
 	/* "PING resume" (link/pause.h): a new front does not finish what its predecessor has begun. */
 	bool is_new_front = remark == 'r';
 
 	if (remark == 'w')
 		state->peer_withdraws = true;
 	if (remark == 'c' || is_new_front)
-		take_confirm(r);
+		take_confirm(l);
 	if (remark == 'f')
 		state->peer_forwards = true;
 	if (remark == 'd' || is_new_front)
@@ -136,13 +162,13 @@ withdrawal_on_ping(struct server_link *l, char remark)
 }
 
 void
-withdrawal_end_forwarding(struct route *r)
+withdrawal_end_forwarding(struct server_link *l)
 {
-	struct route_withdrawal *state = &route_own(r)->withdrawal;
+	struct link_withdrawal *state = &l->withdrawal;
 
-	if (state->round == 0 || !receipts_are_in(route_conn(r)->worker, state->round))
+	if (state->round == 0 || !receipts_are_in(l->conn->worker, state->round, l->source != INTEREST_GATEWAY))
 		return;
 	state->round = 0;
-	link_drop_withdrawn(route_link(r), state->round_bytes);
-	(void)link_send_ping(route_link(r), STR("PING done\r\n"));
+	link_drop_withdrawn(l, state->round_bytes);
+	(void)link_send_ping(l, STR("PING done\r\n"));
 }

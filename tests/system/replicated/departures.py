@@ -215,11 +215,19 @@ def start_leaf(c):
 	return leaf, c.servers[0]
 
 
-def start_gateway(c):
+def start_gateway(c, options=""):
 	"""Like start_leaf()."""
-	far = c.enter_context(leaves.start(OUTSIDE_ACCOUNTS + gateways.config("far", c=gateways.gateway_port(c.servers[0]))))
+	far = c.enter_context(leaves.start(OUTSIDE_ACCOUNTS + options + gateways.config("far", c=gateways.gateway_port(c.servers[0]))))
 	eventually(lambda: all("far" in gateways.outbound(node) for node in c.servers), "the gateways for replies")
 	return far, eventually(lambda: next((node for node in c.servers if gateways.inbound(node)), None), "the gateway")
+
+
+def start_leaf_behind_gateway(c):
+	"""Like start_leaf()."""
+	far, entry = start_gateway(c, leaves.listener())
+	leaf = c.enter_context(leaves.start(OUTSIDE_ACCOUNTS + leaves.block(leaves.remote(far, "account: A", "A:A@"))))
+	leaves.leafs(far, 1)
+	return leaf, entry
 
 
 def answers_all_from_outside(start):
@@ -322,6 +330,8 @@ def finishes_a_withdrawal_before_a_hand_over():
 
 add("publishes_of_a_leaf_node", lambda: answers_all_from_outside(start_leaf), server=False, natsd_only=True)
 add("publishes_through_a_gateway", lambda: answers_all_from_outside(start_gateway), server=False, natsd_only=True)
+add("publishes_of_a_leaf_node_behind_a_gateway", lambda: answers_all_from_outside(start_leaf_behind_gateway),
+    server=False, natsd_only=True)
 add("publishes_over_a_slow_route", answers_all_over_a_slow_route, server=False, natsd_only=True)
 add("step_down_with_stalled_links", does_not_wait_long_for_stalled_links, server=False, natsd_only=True)
 add("step_down_beside_a_foreign_leaf_node", does_not_ask_leaf_nodes_of_other_accounts, server=False, natsd_only=True)
