@@ -6,10 +6,12 @@ import select
 import socket
 import time
 
-from harness import Timeout, read_text, seconds, true
+from harness import Timeout, build, read_text, seconds, true
 from harness.web import page
 
 AHEAD = 512 << 10  # bytes that a publisher sends beyond what the server has read, unless one message is larger
+# Bytes a second.  Under TSan on a busy machine the server itself passes on less than 10 MB.
+SLOW_RATE = 2e6 if build.SANITIZED and not build.ASAN else 10e6
 
 
 def pub(subject, size):
@@ -62,7 +64,7 @@ def read_steadily(publishers, reader, size, total, rate, subjects=1):
 
 
 def read_too_slowly(server, publishers, reader, size, max_pending):
-	"""The reader takes 10 MB a second, which is a fraction of what held publishers send.  It must be closed, instead of
+	"""The reader takes SLOW_RATE, which is a fraction of what held publishers send.  It must be closed, instead of
 	holding them to its rate.  Its time passes only while the test waits for the server, so a busy machine does not help it."""
 	reader.sub("bulk")
 	reader.flush()
@@ -74,7 +76,7 @@ def read_too_slowly(server, publishers, reader, size, max_pending):
 		while True:
 			began = time.monotonic()
 			readable, writable, _ = select.select([reader.socket] * (received < allowed), unsent, [], 0.002)
-			allowed += 10e6 * min(time.monotonic() - began, 0.004) + sum(len(batch) for _ in writable) / 50
+			allowed += SLOW_RATE * min(time.monotonic() - began, 0.004) + sum(len(batch) for _ in writable) / 50
 			if readable and not (data := reader.socket.recv(1 << 16)):
 				break
 			received += len(data) if readable else 0
