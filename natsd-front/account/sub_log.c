@@ -36,7 +36,7 @@ static bool
 append(struct sub_log *log, const struct sub *s, int delta)
 {
 	struct sub_log_record r = { s->account, s->subject_n, s->queue_n,
-		(enum interest_source)s->source, delta };
+		(enum interest_source)s->source, delta, (sub_traits(s) & SUB_WITHDRAWN) != 0 };
 	size_t text = (size_t)s->subject_n + s->queue_n;
 	uint8_t *to;
 	bool rung;

@@ -23,6 +23,7 @@ struct sub_log_record { /* followed by subject and queue; not aligned */
 	uint32_t subject_n, queue_n;
 	enum interest_source source;
 	int delta;
+	bool is_withdrawal; /* the subscription is SUB_WITHDRAWN */
 };
 
 struct sub_log *sub_log_new(struct err *); /* NULL: the reason */

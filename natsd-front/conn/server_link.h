@@ -34,15 +34,20 @@ struct link_receipt {
 	struct mono asked;	  /* when we sent the PING; 0: none is awaited */
 	struct mono active;	  /* when conn->in_msgs was last seen to differ from `in_msgs` */
 	uint64_t in_msgs;
+	uint8_t later_forwardings; /* "PING forwarding" that came after the PONG, for later withdrawals */
 };
 
 /* how far the exchange of PINGs in route/withdrawal.c has come on a route or gateway connection */
 struct link_withdrawal {
 	bool is_open;	     /* gateway: we have sent "PING withdraw", and not yet "PING confirm" */
 	bool peer_withdraws; /* the other server has sent the former, and not yet the latter */
-	bool peer_forwards;  /* it has sent "PING forwarding", and not yet "PING done" */
-	uint64_t round;	     /* we send "PING done" when this result of receipts_ask() is in; 0: none */
-	size_t round_bytes;  /* the part of server_link.withdrawn that is removed then */
+	/* the number of its "PING forwarding" that still lack their "PING done" */
+	uint8_t peer_forwardings;
+	/* Ours, oldest first.  Further withdrawals join the second, so they do not delay the first. */
+	struct link_forwarding {
+		uint64_t round; /* we send "PING done" when this result of receipts_ask() is in; 0: none */
+		size_t bytes;	/* its share of server_link.withdrawn */
+	} forwardings[2];
 };
 
 struct server_link MEMBERS(

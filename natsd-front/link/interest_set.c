@@ -376,7 +376,8 @@ read_record(struct worker *w, struct rd *in)
 
 	memcpy(&r, in->at, sizeof(r));
 	in->at += sizeof(r);
-	c = (struct interest_change){ .key.account = r.account, .source = r.source, .delta = r.delta, .by = w };
+	c = (struct interest_change){ .key.account = r.account, .source = r.source, .delta = r.delta,
+		.is_withdrawal = r.is_withdrawal, .by = w };
 	c.key.subject = rd_bytes(in, r.subject_n);
 	c.key.queue = rd_bytes(in, r.queue_n);
 	return (c);
@@ -398,6 +399,7 @@ apply_records(struct links *all, struct worker *w)
 
 		if (same_key(&c.key, &run.key) && c.source == run.source && c.delta * run.delta > 0) {
 			run.delta += c.delta;
+			run.is_withdrawal |= c.is_withdrawal;
 		} else {
 			interest_add(all, &run);
 			run = c;

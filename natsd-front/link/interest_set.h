@@ -32,7 +32,7 @@ struct interest_change {
 	struct interest_key key;
 	enum interest_source source;
 	int64_t delta;
-	bool is_withdrawal;		       /* made by link_withdraw_sub() */
+	bool is_withdrawal;		       /* the subscription is SUB_WITHDRAWN */
 	const struct server_link *link;	       /* that reported it; NULL: none, or imported */
 	struct worker *by;		       /* on whose thread it is made */
 	struct interest_counts all, of_origin; /* afterwards */

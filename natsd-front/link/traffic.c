@@ -126,14 +126,20 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 }
 
 static void
+remove_from_trie(struct sub *s)
+{
+	if (s->source == INTEREST_GATEWAY)
+		s->account->gateway_subs--;
+	trie_remove(s->account->trie, &s->node);
+}
+
+static void
 unsubscribe(struct server_link *l, struct sub *s)
 {
 	struct worker *w = l->conn->worker;
 
 	sub_map_remove(&l->conn->subs, s);
-	if (s->source == INTEREST_GATEWAY)
-		s->account->gateway_subs--;
-	trie_remove(s->account->trie, &s->node);
+	remove_from_trie(s);
 	report(l, s, -(int64_t)sub_weight(s));
 	w->hooks->interest_changed(w, s->account, sub_subject(s), false);
 	sub_retire(w->shared->qsbr, s);
@@ -217,7 +223,7 @@ link_drop_withdrawn(struct server_link *l, size_t bytes)
 
 	for (size_t at = 0; at < bytes && at < l->withdrawn.len; at += sizeof(struct sub *)) {
 		memcpy(&s, l->withdrawn.data + at, sizeof(struct sub *));
-		trie_remove(s->account->trie, &s->node);
+		remove_from_trie(s);
 		w->hooks->interest_changed(w, s->account, sub_subject(s), false);
 		sub_retire(w->shared->qsbr, s);
 	}
@@ -250,6 +256,7 @@ link_drop_subs(struct server_link *l, bool (*unwanted)(const struct sub *, void 
 			at--;
 		}
 	link_drop_withdrawn(l, SIZE_MAX);
+	l->withdrawal.forwardings[0].bytes = l->withdrawal.forwardings[1].bytes = 0;
 }
 
 size_t

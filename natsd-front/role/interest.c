@@ -190,9 +190,9 @@ interest_withdraw(struct interest *in, struct shared *sh, unsigned role, const s
 
 	pthread_mutex_lock(&in->lock);
 	if ((e = find(in, role, a->id, sid)) != NULL) {
+		e->sub->traits |= SUB_WITHDRAWN;
 		sub_log_remove(sh->sub_log, e->sub);
 		e->sub->announced = false;
-		e->sub->traits |= SUB_WITHDRAWN;
 	}
 	pthread_mutex_unlock(&in->lock);
 }

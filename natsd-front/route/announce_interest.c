@@ -57,6 +57,8 @@ announce_change(void *cluster, const struct interest_change *c)
 			continue;
 		weight = route_supports_origin(r, c->key.origin) ? c->of_origin.by[INTEREST_LEAF]
 							: weight_without_origin(r, &c->all, unnamed);
+		if (weight == 0)
+			withdrawal_mark_route(r, c->by, c->is_withdrawal);
 		if (c->key.queue.n != 0 || weight == 0 || (int64_t)weight == c->delta)
 			write_line(r, c->by, &c->key, weight);
 	}

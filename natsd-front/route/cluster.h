@@ -111,10 +111,10 @@ struct mono cluster_next_turn(const struct worker *);
 /*
  * Gateways take part in the confirmation of a withdrawal:
  * withdrawal_mark - call it before each RS- to a gateway, so that the other server can tell a
- *	withdrawal from an ordinary unsubscribe.  `is_relayed`: a routed server has withdrawn it.
+ *	withdrawal from an ordinary unsubscribe.
  * withdrawal_on_ping - the `ping` of their struct link_kind.
  */
-void withdrawal_mark(struct server_link *, bool is_relayed);
+void withdrawal_mark(struct server_link *, bool is_withdrawal);
 void withdrawal_on_ping(struct server_link *, char remark);
 
 /* cluster_of - returns the state of the cluster's routes, which the functions below take.  NULL on

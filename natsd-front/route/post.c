@@ -121,13 +121,15 @@ route_send_line(struct route *r, struct link_line *line)
 }
 
 void
-route_queue_ping(struct route *r, struct str line)
+route_queue_ping(struct route *r, const struct worker *by, struct str line)
 {
-	links_lock(r->cluster->links);
-	r->post |= POST_LINES; /* keeps send_text() from writing a PING that is not yet counted */
-	send_text(r, line);
+	char *room = line_room(r, by, line.n);
+
+	if (room == NULL)
+		return;
+	memcpy(room, line.p, line.n);
+	route_mail(r)->lines.len += line.n;
 	route_mail(r)->pings++;
-	links_unlock(r->cluster->links);
 }
 
 void

@@ -38,7 +38,8 @@ is_leaf(const struct server_link *l)
 void
 receipt_ask(struct server_link *l)
 {
-	withdrawal_close(l);
+	withdrawal_mark(l, false);
+	l->receipt.later_forwardings = 0;
 	l->receipt.unsubscribed.ns = 0;
 	l->receipt.asked = link_send_ping(l, STR("PING\r\n"));
 	(void)receipt_is_awaited(l); /* notes the messages so far, so that silence counts from now */
@@ -75,7 +76,7 @@ receipt_is_awaited(struct server_link *l)
 	l->receipt.in_msgs = c->in_msgs;
 	if (l->pinged < l->receipt.asked.ns && l->pings.len != 0)
 		deadline = pong_deadline(l);
-	else if (l->withdrawal.peer_forwards)
+	else if (l->withdrawal.peer_forwardings > l->receipt.later_forwardings)
 		deadline = mono_add_ns(l->receipt.asked, STAGE_NS);
 	if (c->state == CONN_CLOSING || !mono_before(c->worker->now, deadline)) {
 		l->receipt.asked.ns = 0;

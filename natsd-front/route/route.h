@@ -148,6 +148,7 @@ struct route_mail {
 	struct local_move arrival;
 	struct buf lines;
 	unsigned pings; /* the number of PINGs among the lines */
+	bool is_withdrawing; /* we have sent or queued "PING withdraw", and not yet "PING confirm" */
 	/* Send a PING unless one was sent since this time (monotonic ns); 0: no request. */
 	int64_t ping_since;
 	struct buf forgotten; /* uint32_t: the accounts whose subscriptions are to be dropped */
@@ -413,11 +414,11 @@ void route_close(struct route *, const struct worker *by, enum reason);
  * The caller holds links_lock().
  */
 void route_send_sub(struct route *, const struct worker *by, const char *verb, const struct link_sub *);
+void route_queue_ping(struct route *, const struct worker *by, struct str line); /* likewise, for a PING */
 void route_collect(void *cluster, struct worker *);
 
 /* route_send_line - sends the line's JSON as an INFO, and frees the line. */
 void route_send_line(struct route *, struct link_line *);
-void route_queue_ping(struct route *, struct str line); /* in order with our subscriptions */
 void route_ping_since(struct route *, int64_t time);
 
 /*
@@ -469,9 +470,11 @@ void receipts_turn(struct worker *);
 
 void withdrawal_turn(struct worker *); /* on ROUTE_WORKER */
 
+/* withdrawal_mark_route - withdrawal_mark() for a route, on any worker that holds links_lock(). */
+void withdrawal_mark_route(struct route *, const struct worker *by, bool is_withdrawal);
+
 /* On the link's worker: */
 void withdrawal_confirm(struct route *); /* for POST_CONFIRM; call after sending the queued lines */
-void withdrawal_close(struct server_link *); /* sends a gateway "PING confirm", if that is due */
 void withdrawal_end_forwarding(struct server_link *); /* sends "PING done", if that is due */
 
 /* ---- greeting.c ---- */

@@ -14,13 +14,40 @@
  * The same exchange runs on gateway connections, for the leaf nodes of the other cluster.
  *
  * A server without such links sends only PONGs, as do earlier releases, which ignore arguments of
- * PING.  A client's RS- may fall between "withdraw" and "confirm" too; a message that is still
- * forwarded for it is dropped here, like one that has crossed the RS-.
+ * PING.  Only withdrawn subscriptions stand between "withdraw" and "confirm": the RS- of a client
+ * there would make the leaf nodes of that client's account delay the answer.
  */
 #include "config.h"
 
 #include "natsd-front/role/peer.h"
 #include "natsd-front/route/route.h"
+
+/* ---- marking the unsubscribes that are withdrawals ---- */
+
+static struct str
+mark_of(bool is_withdrawal)
+{
+	return (is_withdrawal ? STR("PING withdraw\r\n") : STR("PING confirm\r\n"));
+}
+
+void
+withdrawal_mark(struct server_link *l, bool is_withdrawal)
+{
+	if (l->withdrawal.is_open == is_withdrawal || !link_knows_trails(l))
+		return;
+	l->withdrawal.is_open = is_withdrawal;
+	(void)link_send_ping(l, mark_of(is_withdrawal));
+}
+
+/* Any worker may read from a link whether it leads to a natsd (server_link.h). */
+void
+withdrawal_mark_route(struct route *r, const struct worker *by, bool is_withdrawal)
+{
+	if (route_mail(r)->is_withdrawing == is_withdrawal || !link_knows_trails((const struct server_link *)r))
+		return;
+	route_mail(r)->is_withdrawing = is_withdrawal;
+	route_queue_ping(r, by, mark_of(is_withdrawal));
+}
 
 /* ---- our withdrawals, on ROUTE_WORKER ---- */
 
@@ -32,15 +59,6 @@ first_route(const struct worker *w)
 	return (cl != NULL ? LIST_FIRST(&cluster_roster(cl)->routes) : NULL);
 }
 
-/* Any worker may read from a link whether it leads to a natsd (server_link.h). */
-static void
-tell_natsd_routes(const struct worker *w, struct str ping)
-{
-	for (struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster))
-		if (route_facts(r)->member != NULL && link_knows_trails((const struct server_link *)r))
-			route_queue_ping(r, ping);
-}
-
 void
 cluster_confirm_withdrawal(struct worker *w, uint64_t number)
 {
@@ -48,8 +66,6 @@ cluster_confirm_withdrawal(struct worker *w, uint64_t number)
 
 	if (links == NULL || w->index != ROUTE_WORKER)
 		return;
-	if (links_control(links)->withdrawal_asked == 0)
-		tell_natsd_routes(w, STR("PING withdraw\r\n"));
 	links_control(links)->withdrawal_asked = number;
 	route_wake(w, ROUTE_WORKER);
 }
@@ -67,12 +83,15 @@ static void
 begin_round(struct worker *w, struct links_control *control)
 {
 	control->withdrawal_pinged = control->withdrawal_asked;
-	interest_update(w); /* withdrawal_mark() still needs withdrawal_asked */
 	control->withdrawal_asked = 0;
-	tell_natsd_routes(w, STR("PING confirm\r\n"));
-	for (struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster))
+	interest_update(w);
+	links_lock(w->shared->links);
+	for (struct route *r = first_route(w); r != NULL; r = LIST_NEXT(r, in_cluster)) {
+		withdrawal_mark_route(r, w, false);
 		if (route_facts(r)->member != NULL)
 			route_post(r, w, POST_CONFIRM);
+	}
+	links_unlock(w->shared->links);
 	control->withdrawal_round = receipts_ask(w);
 }
 
@@ -96,26 +115,7 @@ withdrawal_turn(struct worker *w)
 	}
 }
 
-void
-withdrawal_mark(struct server_link *l, bool is_relayed)
-{
-	if (!is_relayed && links_control(l->conn->worker->shared->links)->withdrawal_asked == 0) {
-		withdrawal_close(l);
-	} else if (!l->withdrawal.is_open && link_knows_trails(l)) {
-		l->withdrawal.is_open = true;
-		(void)link_send_ping(l, STR("PING withdraw\r\n"));
-	}
-}
-
 /* ---- the link's worker ---- */
-
-void
-withdrawal_close(struct server_link *l)
-{
-	if (l->withdrawal.is_open)
-		(void)link_send_ping(l, STR("PING confirm\r\n"));
-	l->withdrawal.is_open = false;
-}
 
 void
 withdrawal_confirm(struct route *r)
@@ -134,41 +134,49 @@ withdrawal_confirm(struct route *r)
 static void
 take_confirm(struct server_link *l)
 {
-	struct link_withdrawal *state = &l->withdrawal;
+	struct link_forwarding *all = l->withdrawal.forwardings, *last = &all[all[0].round != 0];
+	size_t covered = all[0].bytes + all[1].bytes;
 
-	state->peer_withdraws = false;
-	if (l->withdrawn.len == 0)
+	l->withdrawal.peer_withdraws = false;
+	if (l->withdrawn.len <= covered)
 		return;
-	state->round_bytes = l->withdrawn.len;
-	state->round = receipts_ask(l->conn->worker);
-	(void)link_send_ping(l, STR("PING forwarding\r\n"));
+	if (last->round == 0)
+		(void)link_send_ping(l, STR("PING forwarding\r\n"));
+	last->bytes += l->withdrawn.len - covered;
+	last->round = receipts_ask(l->conn->worker);
 }
 
 void
 withdrawal_on_ping(struct server_link *l, char remark)
 {
 	struct link_withdrawal *state = &l->withdrawal;
-	/* "PING resume" (link/pause.h): a new front does not finish what its predecessor has begun. */
-	bool is_new_front = remark == 'r';
 
-	if (remark == 'w')
+	if (remark == 'w') {
 		state->peer_withdraws = true;
-	if (remark == 'c' || is_new_front)
+	} else if (remark == 'c') {
 		take_confirm(l);
-	if (remark == 'f')
-		state->peer_forwards = true;
-	if (remark == 'd' || is_new_front)
-		state->peer_forwards = false;
+	} else if (remark == 'f') {
+		state->peer_forwardings++;
+		if (l->pinged >= l->receipt.asked.ns)
+			l->receipt.later_forwardings++;
+	} else if (remark == 'd' && state->peer_forwardings > 0) {
+		state->peer_forwardings--;
+	} else if (remark == 'r') {
+		/* "PING resume" (link/pause.h): a new front does not finish what its predecessor has begun. */
+		state->peer_forwardings = 0;
+		take_confirm(l);
+	}
 }
 
 void
 withdrawal_end_forwarding(struct server_link *l)
 {
-	struct link_withdrawal *state = &l->withdrawal;
+	struct link_forwarding *all = l->withdrawal.forwardings;
 
-	if (state->round == 0 || !receipts_are_in(l->conn->worker, state->round, l->source != INTEREST_GATEWAY))
-		return;
-	state->round = 0;
-	link_drop_withdrawn(l, state->round_bytes);
-	(void)link_send_ping(l, STR("PING done\r\n"));
+	while (all[0].round != 0 && receipts_are_in(l->conn->worker, all[0].round, l->source != INTEREST_GATEWAY)) {
+		link_drop_withdrawn(l, all[0].bytes);
+		all[0] = all[1];
+		all[1] = (struct link_forwarding){ 0 };
+		(void)link_send_ping(l, STR("PING done\r\n"));
+	}
 }

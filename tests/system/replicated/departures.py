@@ -9,9 +9,10 @@ import signal
 import threading
 import time
 
-from harness import LONG, Skip, add, equal, gateways, leaves, topology, true, wait_until
+from harness import LONG, Skip, add, becomes, equal, gateways, leaves, topology, true, wait_until
 from harness.cluster import ACCOUNTS, META, Cluster, Session, Shared, eventually, frozen
 from harness.installation import restart_front
+from harness.web import page
 from harness.wire import HEADERS, Client
 
 WINDOW = 32
@@ -300,6 +301,44 @@ def does_not_ask_leaf_nodes_of_other_accounts():
 			true(b"PING" not in leaf.flush(), "the step-down has waited for the leaf node")
 
 
+def marks_no_unsubscribe_of_a_client():
+	"""A silent leaf node of the stream's account keeps one withdrawal open, and a second waits behind it."""
+	login = {"user": "LIMITED", "pass": "LIMITED"}
+	with Hub() as c:
+		leader, other, _ = c.servers
+		c.js.stream()
+		c.js.stream("T")
+		c.elect(leader, "S", "T")
+		with leaves.attempt(leader, **LOGIN) as own, leaves.attempt(other, **login) as foreign, Client(leader, login) as client:
+			own.auto_pong = foreign.auto_pong = False
+			foreign.until(b"PING\r\n")  # the next regular one is minutes away
+			own.until(b"PING\r\n")
+			own.send(b"PONG\r\n")
+			sid, replies = client.sub("inbox"), c.js.listen()
+			foreign.until(b"LS+ inbox\r\n")
+			for stream in "S", "T":
+				c.js.post(f"$JS.API.STREAM.LEADER.STEPDOWN.{stream}", reply=replies.subject)
+				own.until(f"LS- {stream.lower()}.".encode())
+			client.unsub(sid)
+			foreign.until(b"LS- inbox\r\n")
+			for _ in range(2):
+				c.js.checked(replies.next().json)
+			true(b"PING" not in foreign.flush(), "a step-down has waited for the other account's leaf node")
+
+
+def leaves_the_counts_of_another_cluster_alone():
+	with Hub() as c:
+		far, _ = start_gateway(c, leaves.listener())
+		c.js.stream()
+		with Client(far, LOGIN) as client:
+			client.sub("inbox")
+			client.flush()
+			before = page(far, "subsz?acc=A")["num_subscriptions"]
+			for successor in c.servers:
+				c.elect(successor)
+			becomes(lambda: page(far, "subsz?acc=A")["num_subscriptions"], before)
+
+
 def finishes_a_withdrawal_before_a_hand_over():
 	"""A stalled leaf node keeps the withdrawal open.  One good attempt is enough, since a busy machine may spoil any."""
 	with Hub() as c:
@@ -335,6 +374,8 @@ add("publishes_of_a_leaf_node_behind_a_gateway", lambda: answers_all_from_outsid
 add("publishes_over_a_slow_route", answers_all_over_a_slow_route, server=False, natsd_only=True)
 add("step_down_with_stalled_links", does_not_wait_long_for_stalled_links, server=False, natsd_only=True)
 add("step_down_beside_a_foreign_leaf_node", does_not_ask_leaf_nodes_of_other_accounts, server=False, natsd_only=True)
+add("step_down_beside_a_foreign_unsubscribe", marks_no_unsubscribe_of_a_client, server=False, natsd_only=True)
+add("step_down_seen_from_another_cluster", leaves_the_counts_of_another_cluster_alone, server=False, natsd_only=True)
 add("step_down_during_restart_front", finishes_a_withdrawal_before_a_hand_over, server=False, natsd_only=True)
 add("lame_duck_with_a_busy_jetstream", lambda: shared.play(answers_all_after_a_pause_of_jetstream), server=False, natsd_only=True)
 add("step_down_to_a_stopped_server", lambda: shared.play(answers_all_without_the_preferred_successor),
