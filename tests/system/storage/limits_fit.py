@@ -1,17 +1,18 @@
 #!/usr/bin/env python3
 """Random histories of streams on a small volume, judged by two rules.
 
-Streams that were admitted take all their messages, and when another program fills the volume, only the one that receives
-a publish can give up any, as far as its blocks exceed its limit.
+Only the stream that receives a publish can give up messages, as far as its blocks exceed its limit, also when another
+program fills the volume.  Streams that were admitted take all their messages, unless the files would not fit even then.
 $NATSD_SEED names the first history, and $NATSD_SEEDS says how many run.
 """
 
+import contextlib
 import os
 import random
 import shutil
 from dataclasses import dataclass
 
-from harness import LONG, SEED, Server, becomes, equal, main, test, true
+from harness import LONG, SEED, Server, becomes, equal, files, main, test, true
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import settings, store_of
 from harness.volumes import volume
@@ -32,6 +33,10 @@ KINDS = {
 }
 
 
+class VolumeIsFull(Exception):
+	"""The subject index and other streams take more than their limits count, and a publish may remove none of that."""
+
+
 @dataclass
 class Stream:
 	name: str
@@ -46,7 +51,7 @@ class Stream:
 		                          duplicate_window=SECOND, max_msgs_per_subject=1 if self.kind == "updates" else -1))
 
 	def publish(self, js, rng, size):
-		"""Sends messages that count about so many bytes.  None may be refused."""
+		"""Sends messages that count about so many bytes."""
 		prefix, frames = self.name.lower().encode(), []
 		while size > 0:
 			end, headers, payload = KINDS[self.kind](rng, self.sent)
@@ -54,7 +59,18 @@ class Stream:
 			              if headers else b"PUB %s.%s R %d\r\n%s\r\n" % (prefix, end, len(payload), payload))
 			size -= 33 + len(end) + len(headers) + len(payload)
 			self.sent += 1
-		equal(refusals(js, frames), b"", f"a refusal for {self}")
+		if b"10023" in (refusal := refusals(js, frames)) and self.bytes_that_must_stay(js) > ADMITTED_MIB * MIB:
+			print(f"# no room is left for {self}")
+			raise VolumeIsFull
+		equal(refusal, b"", f"a refusal for {self}")
+
+	def bytes_that_must_stay(self, js):
+		"""The index and all blocks, less this stream's excess."""
+		def size(folder, pattern):
+			return sum(status.st_blocks * 512 for status in files.matching(folder, pattern).values())
+		store = store_of(js.server)
+		own, = {path.parent for path in files.holding(store, "streams/*/*", f'"name":"{self.name}"'.encode())}
+		return size(store, "index/*") + size(store, "streams/*/*.blk") - max(0, size(own, "*.blk") - self.limit)
 
 
 def refusals(js, frames):
@@ -144,7 +160,7 @@ def run_history(seed):
 	text = settings("max_file_store: 1G") + f"\nnatsd {{ js_threads: {rng.choice([1, 1, 8])} }}"
 	with Server(text, workers=1, start=False) as server, volume(store_of(server).parent, VOLUME_MIB) as folder:
 		server.start()
-		with JetStream(server) as js:
+		with JetStream(server) as js, contextlib.suppress(VolumeIsFull):
 			rng.choice([admitted_streams_go_on, admitted_streams_go_on, another_program_costs_no_idle_stream])(js, rng, folder)
 
 
