@@ -104,7 +104,7 @@ block_compacted_bytes(const struct block *b)
 }
 
 /*
- * Whether the disk is full and rewriting the block would free a good part of it.  The usual
+ * Whether the disk is tight and rewriting the block would free a good part of it.  The usual
  * threshold, allowed_bytes(), allows for overhead per message, and so misses blocks of small
  * messages of which many are removed.
  */
@@ -113,7 +113,7 @@ is_worth_rewriting(const struct block *b)
 {
 	uint64_t records = block_numbers(b) - b->omitted, least = MAX(b->len / STORE_TIGHT_PART, SLACK_LEAST);
 
-	return (store_level(b->stream->store) >= LEVEL_CLEARING && records > b->live &&
+	return (store_level(b->stream->store) >= LEVEL_TIGHT && records > b->live &&
 	    b->len * (records - b->live) / records >= least && b->len - block_compacted_bytes(b) >= least);
 }
 

@@ -20,6 +20,7 @@ from harness.volumes import volume
 MIB = 1 << 20
 VOLUME_MIB, ADMITTED_MIB = 32, 22
 BURST_BYTES = 200000
+MESSAGE_OVERHEADS = 15, 40  # the least and most bytes that a message takes beyond what max_bytes counts
 
 # Each gives the end of the subject, the headers and the payload of message n.
 KINDS = {
@@ -65,12 +66,16 @@ class Stream:
 		equal(refusal, b"", f"a refusal for {self}")
 
 	def bytes_that_must_stay(self, js):
-		"""The index and all blocks, less this stream's excess."""
+		"""The index and all blocks, less this stream's excess and the removed messages that compaction should free."""
 		def size(folder, pattern):
 			return sum(status.st_blocks * 512 for status in files.matching(folder, pattern).values())
 		store = store_of(js.server)
 		own, = {path.parent for path in files.holding(store, "streams/*/*", f'"name":"{self.name}"'.encode())}
-		return size(store, "index/*") + size(store, "streams/*/*.blk") - max(0, size(own, "*.blk") - self.limit)
+		state, taken = js.state(self.name), size(own, "*.blk")
+		least, most = (state["bytes"] + overhead * state["messages"] for overhead in MESSAGE_OVERHEADS)
+		needed = self.limit if least > self.limit else most * 17 // 16
+		merge = size(store, "index/*.run")  # a merge copies these files, and may have ended since
+		return size(store, "index/*") + merge + size(store, "streams/*/*.blk") - max(0, taken - needed)
 
 
 def refusals(js, frames):
@@ -168,6 +173,17 @@ def run_history(seed):
 def limits_fit_and_nothing_is_evicted_for_others():
 	for seed in range(SEED, SEED + int(os.environ.get("NATSD_SEEDS") or (10 if LONG else 1))):
 		run_history(seed)
+
+
+@test(server=False, natsd_only=True)
+def small_values_are_compacted_before_the_disk_is_full():
+	"""Two fifths of the values get replaced, which is too little for compaction on a roomy disk."""
+	with Server(settings("max_file_store: 1G"), workers=1, start=False) as server, volume(store_of(server).parent, VOLUME_MIB):
+		server.start()
+		with JetStream(server) as js:
+			bucket = Stream("S0", "updates", "none", 16 * MIB)
+			equal(bucket.configure(js), None)
+			fill(js, random.Random(1), [(bucket, 86 * BURST_BYTES)])
 
 
 main()
