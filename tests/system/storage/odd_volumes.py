@@ -216,9 +216,11 @@ def no_id_is_forgotten_in_vain():
 
 
 def a_full_disk_takes_no_message_from(**config):
-	"""Another program has most of the volume from the start, so that few messages outgrow the rest."""
+	"""Another program has most of the volume from the start, so that few messages outgrow the rest.
+
+	Their excess is several of the filler's steps, so that removing it would make room."""
 	with server_on(32) as (js, folder):
-		(folder / "earlier").write_bytes(bytes(24 * MIB))
+		(folder / "earlier").write_bytes(bytes(22 * MIB))
 		js.restart()
 		limit = next(size for size in range(8 * MIB, 0, -MIB // 8) if "error" not in js.try_stream(max_bytes=size, **config))
 		count = limit // 56 // 2000 * 2000

@@ -15,7 +15,8 @@
 #define MESSAGE_BYTES 35u /* as max_bytes counts an empty message with a subject of five; it takes half as much again */
 #define BURST 500u
 #define BURSTS 8u
-#define MESSAGES_MAX (BURSTS * BURST + 160)
+/* One more is sent at each step of filling.  Those steps also take what natsd gives back of its journal and reserve. */
+#define MESSAGES_MAX (BURSTS * BURST + 352)
 #define KEYS 64u
 #define VOLUME_BYTES (24 << 20)
 #define SCARCE_BYTES (4500 << 10) /* with so much of it free, natsd admits no limit, but its store lacks nothing yet */
