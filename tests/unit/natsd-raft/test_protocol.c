@@ -240,6 +240,18 @@ START_TEST(stale_candidates_and_leaders_are_refused)
 }
 END_TEST
 
+START_TEST(a_shorter_log_of_the_same_term_gets_no_vote)
+{
+	follow();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\0", "\5", "\1", "\1") MEMBERS "\0"));
+	expect(INBOX, STR(ACK("\5", "\2", N1, "\1")));
+	receive("$NRG.V.G", INBOX, STR(U64("\6") U64("\5") U64("\1") N3));
+	expect(INBOX, STR(U64("\6") N1 "\0"));
+	receive("$NRG.V.G", INBOX, STR(U64("\7") U64("\5") U64("\2") N3));
+	expect(INBOX, STR(U64("\7") N1 "\1"));
+}
+END_TEST
+
 START_TEST(another_account_is_not_heard)
 {
 	raft_receive(group->host, &(struct raft_message){ STR("$NRG.V.G"), STR(INBOX),
@@ -393,6 +405,7 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, unawaited_commits_are_told_together);
 	tcase_add_test(tc, only_a_leader_takes_forwarded_proposals);
 	tcase_add_test(tc, stale_candidates_and_leaders_are_refused);
+	tcase_add_test(tc, a_shorter_log_of_the_same_term_gets_no_vote);
 	tcase_add_test(tc, another_account_is_not_heard);
 	tcase_add_test(tc, a_follower_catches_up);
 	tcase_add_test(tc, a_leader_serves_catch_ups_and_snapshots);
