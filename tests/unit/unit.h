@@ -21,7 +21,8 @@
 #define unit_rows(tc, test, table) \
 	tcase_add_loop_test(tc, test, 0, (int)(sizeof(table) / sizeof((table)[0])))
 
-#define UNIT_SECONDS 400 /* only who hangs takes so long, on a busy machine too */
+/* A test that takes longer counts as hung.  Long forms do up to a hundred times the work. */
+#define UNIT_SECONDS (getenv("NATSD_LONG") != NULL ? 7200 : 400)
 
 /* unit_threads_only - a build that looks for races: who has no threads takes minutes there, and has nothing to say. */
 static inline bool
