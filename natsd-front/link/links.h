@@ -47,11 +47,11 @@ struct link_worker_state { /* one worker's flags and scratch buffers for links *
 	 * cluster_turn() checks again in each turn.
 	 */
 	bool routes_are_fenced;
+	unsigned nwaking;
+	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	/* A link is awaited until this time, so cluster_turn() looks at it in each turn; 0: none. */
 	struct mono receipt_due;
 	struct receipt_round leaf_round, gateway_round;
-	unsigned nwaking;
-	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	struct buf queues; /* queue groups of the message being delivered: an array of struct str */
 	/*
 	 * Scratch space for a received job that can be returned to its sender: a bool for each
