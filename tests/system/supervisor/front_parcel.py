@@ -40,7 +40,7 @@ from harness.wire_ws import WsClient, frame, ws_config
 # At PACKED (43) it saves the image of the PARCEL (41) as `image`, and makes the replacements that `edits` lists.
 # RETIRING (39) waits for the end of the FIFO `hold`, if there is one.
 RELAY = """
-import json, os, select, socket, subprocess, sys
+import contextlib, json, os, select, socket, subprocess, sys
 here = os.path.dirname(sys.argv[0])
 outer = socket.socket(fileno=os.dup(3))
 inner, front = socket.socketpair(type=socket.SOCK_SEQPACKET)
@@ -62,7 +62,10 @@ def edit_image():
 
 while True:
 	source = select.select([outer, inner], [], [])[0][0]
-	data, fds, _, _ = socket.recv_fds(source, 1 << 20, 64)
+	try:
+		data, fds, _, _ = socket.recv_fds(source, 1 << 20, 64)
+	except ConnectionResetError:  # the front has left a message unread; its own follow
+		continue
 	if not data:
 		break
 	sent = fds
@@ -76,7 +79,8 @@ while True:
 		others = socket.socketpair()
 		sent = %s
 		data = data[:2] + bytes([len(sent), 0]) + data[4:]
-	socket.send_fds(inner if source is outer else outer, [data], sent)
+	with contextlib.suppress(ConnectionError):  # the front may exit before its last messages are relayed
+		socket.send_fds(inner if source is outer else outer, [data], sent)
 	for fd in fds:
 		os.close(fd)
 """
