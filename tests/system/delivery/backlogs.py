@@ -63,6 +63,7 @@ def reader_that_stays_at_the_gate_gets_half_the_time(server):
 @test(workers=(1, 2, 8), http=True, config="write_deadline: 120s\nmax_pending: 16MB", natsd_only=True)
 def a_hold_ends_between_the_steps_of_a_coarse_clock(server):
 	"""Holds of 2 ms follow each other.  By a clock with steps of 4 ms, each would take 4 ms."""
+	build.need_linux("sleep below 10 ms")
 	reader, publisher = Client(server, QUIET, rcvbuf=4096), Client(server, QUIET)
 	reader.sub("bulk")
 	reader.flush()
