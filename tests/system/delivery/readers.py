@@ -10,7 +10,7 @@ from harness import Timeout, build, read_text, seconds, true
 from harness.web import page
 
 AHEAD = 512 << 10  # bytes that a publisher sends beyond what the server has read, unless one message is larger
-# Bytes a second.  Under TSan on a busy machine the server itself passes on less than 10 MB.
+# Bytes a second.  Under TSan on a busy machine the server itself may pass on less than 10 MB.
 SLOW_RATE = 2e6 if build.SANITIZED and not build.ASAN else 10e6
 
 
