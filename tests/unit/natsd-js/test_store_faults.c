@@ -581,6 +581,7 @@ open_once(struct disk *d, struct deaths *seen, const uint64_t *closed, unsigned 
 	o.arg = seen;
 	o.closed = closed;
 	o.closed_count = count;
+	store_test_coding(&o);
 	store = store_open(d, &o, NULL);
 	seen->served = store != NULL && stream_fenced(rig_find(store, "bad")) != NULL &&
 	    rig_put(store, rig_find(store, "good")) == 2 && seen->opening == 0;
