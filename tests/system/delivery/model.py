@@ -59,7 +59,16 @@ class Model:
 		           if party.filter and (party.site.zone, party.account) in seen and (party is not publisher or party.echo)}
 		audience = {party: there for party, (there, _) in reached.items()
 		            if matches(party.filter, there) and not is_listed(USERS[party.user][0], there)}
-		return audience, [party for party in audience if reached[party][1]]
+		skipped = self.skipped_by_nats_server(publisher, audience)
+		return audience, [party for party in audience if reached[party][1] and party not in skipped]
+
+	def skipped_by_nats_server(self, publisher, audience):
+		"""If a leaf node's request names queue groups, a nats-server as its hub serves only those behind a service import too."""
+		hubs = [hub for site in self.plan.sites for hub in site.uplinks("B") if hub.zone == HUBS]
+		if publisher.site.zone == HUBS or not any(hub.foreign for hub in hubs):
+			return []
+		named = any(party.group and there.startswith("ask.") and party.site.zone != publisher.site.zone for party, there in audience.items())
+		return [party for party in audience if named and party.group and party.account == "A"]
 
 	@staticmethod
 	def receiver(party, subject):
