@@ -21,8 +21,9 @@
 #define unit_rows(tc, test, table) \
 	tcase_add_loop_test(tc, test, 0, (int)(sizeof(table) / sizeof((table)[0])))
 
-/* A test that takes longer counts as hung.  Long forms do up to a hundred times the work. */
-#define UNIT_SECONDS (getenv("NATSD_LONG") != NULL ? 7200 : 400)
+/* A test that takes longer counts as hung.  Long forms do up to a hundred times the work, but check counts a test's
+ * microseconds in an int, and reports an error for one that passes after 2,147 s. */
+#define UNIT_SECONDS (getenv("NATSD_LONG") != NULL ? 2100 : 400)
 
 /* unit_threads_only - a build that looks for races: who has no threads takes minutes there, and has nothing to say. */
 static inline bool

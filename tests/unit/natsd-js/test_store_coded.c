@@ -206,7 +206,7 @@ END_TEST
 
 static struct seed cut_seed;
 static enum cipher cut_cipher;
-static unsigned cuts;
+static unsigned cuts, changes_per_cut;
 
 /* Before every change of the disk below: what was synced is there, whatever the cut takes. */
 static void
@@ -219,7 +219,7 @@ cut(void *arg, struct disk *memory)
 	int h;
 
 	(void)arg;
-	if (seed_below(&cut_seed, 8) != 0)
+	if (seed_below(&cut_seed, changes_per_cut) != 0)
 		return;
 	image = any_disk_image(memory, &c);
 	d = coded(image, cut_cipher, "k", NULL);
@@ -237,26 +237,29 @@ cut(void *arg, struct disk *memory)
 	cuts++;
 }
 
-START_TEST(power_cuts)
+/* Changes a new file for so many turns, and cuts the power at about one change in `one_in`. */
+static void
+cut_history(struct seed *s, const struct way *way, unsigned turns, unsigned one_in)
 {
-	struct seed s = seed_start("power_cuts");
 	struct disk *memory = any_disk(256u << 20);
-	struct disk *d = coded(memory, ways[_i].cipher, "k", NULL);
-	int h = disk_open(d, DISK_ROOT, "f", ways[_i].how);
+	struct disk *d = coded(memory, way->cipher, "k", NULL);
+	int h = disk_open(d, DISK_ROOT, "f", way->how);
 
 	memset(&m, 0, sizeof(m));
-	cut_seed = s;
-	cut_cipher = ways[_i].cipher;
+	cuts = 0;
+	changes_per_cut = one_in;
+	cut_seed = *s;
+	cut_cipher = way->cipher;
 	ck_assert_int_eq(disk_sync(d, h), 0);
 	ck_assert_int_eq(disk_sync(d, DISK_ROOT), 0);
 	any_disk_on_change(memory, cut, NULL);
-	for (unsigned turn = is_long() ? 20000 : 250; turn > 0; turn--) {
-		unsigned what = seed_below(&s, 12);
+	for (unsigned turn = turns; turn > 0; turn--) {
+		unsigned what = seed_below(s, 12);
 
 		if (what == 0) {
 			/* While it goes on the bytes may be those before or behind. */
-			size_t n = 1 + seed_below(&s, 300);
-			uint64_t at = m.size <= n ? 0 : seed_below(&s, (unsigned)(m.size - n));
+			size_t n = 1 + seed_below(s, 300);
+			uint64_t at = m.size <= n ? 0 : seed_below(s, (unsigned)(m.size - n));
 
 			if (m.size <= n)
 				continue;
@@ -268,7 +271,7 @@ START_TEST(power_cuts)
 			ck_assert_int_eq(disk_sync(d, h), 0);
 			model_sync();
 		} else {
-			ck_assert_int_eq(random_write(&s, d, h), 0);
+			ck_assert_int_eq(random_write(s, d, h), 0);
 		}
 	}
 	any_disk_on_change(memory, NULL, NULL);
@@ -277,6 +280,19 @@ START_TEST(power_cuts)
 	disk_close(d, h);
 	disk_free(d);
 	disk_free(memory);
+}
+
+/* Each cut copies and reads the whole file, which grows with every turn, so the longest history has the fewest. */
+START_TEST(power_cuts)
+{
+	struct seed s = seed_start("power_cuts");
+
+	cut_history(&s, &ways[_i], 250, 8);
+	if (!is_long())
+		return;
+	for (unsigned i = 0; i < 20; i++)
+		cut_history(&s, &ways[_i], 1000, 8);
+	cut_history(&s, &ways[_i], 20000, 400);
 }
 END_TEST
 
