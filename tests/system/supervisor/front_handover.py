@@ -475,7 +475,7 @@ add("refused_descriptors_are_sent_again_to_1_1_0", on_a_crowded_machine(True), s
 
 @test(server=False, natsd_only=True)
 def an_earlier_supervisor_closes_the_clients():
-	"""NATSD_OLD names its executable.  That of release 1.0.0 replaces no front."""
+	"""NATSD_OLD names a supervisor from before 1.1.0.  That of release 1.0.0 replaces no front."""
 	if "NATSD_OLD" not in os.environ:
 		raise Skip("NATSD_OLD is not set")
 	with installed(JS, start=False) as (server, files):
