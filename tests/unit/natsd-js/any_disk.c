@@ -421,6 +421,16 @@ any_disk_cuts(void)
 	return (!is_named("posix"));
 }
 
+unsigned
+any_disk_calls(size_t bytes)
+{
+	unsigned calls = 1;
+
+	for (; is_named("short") && bytes > 1; bytes -= bytes / 2)
+		calls++;
+	return (calls);
+}
+
 struct disk *
 any_disk_copy(struct disk *disk)
 {

@@ -30,6 +30,9 @@ void any_disk_set_capacity(struct disk *, uint64_t bytes);
 /* any_disk_cuts - do images differ in what a power cut left? */
 bool any_disk_cuts(void);
 
+/* any_disk_calls - the most calls that it takes to read or write so many bytes. */
+unsigned any_disk_calls(size_t bytes);
+
 /* any_disk_remove_reserve - of the store on it, so that a write fails when the disk is full. */
 void any_disk_remove_reserve(struct disk *);
 

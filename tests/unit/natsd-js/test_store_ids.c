@@ -252,7 +252,7 @@ START_TEST(they_are_read_when_somebody_asks)
 		disk_free(below);
 	}
 	/* Messages of the last block are looked at, in pieces, whatever ids they have: it is of 8 MiB at most. */
-	ck_assert_uint_le(calls[1], calls[0] + (store_is_coded() ? 512 : 128));
+	ck_assert_uint_le(calls[1], calls[0] + (uint64_t)any_disk_calls(64u << 10) * (store_is_coded() ? 512 : 128));
 }
 END_TEST
 
