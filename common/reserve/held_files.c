@@ -61,10 +61,11 @@ file_add(struct reserve *r, const struct reserve_path *path)
 static int
 file_leave(struct held_file *f)
 {
-	int real = f->real;
+	int real;
 
 	if (--f->users > 0)
 		return (-1);
+	real = f->real; /* not earlier: another user may be setting it */
 	f->real = -1;
 	return (real);
 }
