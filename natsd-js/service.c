@@ -214,6 +214,14 @@ reopen_if_wanted(struct service *s)
 	hub_restart(s->hub);
 }
 
+static void
+begin_shutdown(struct jetstream *js)
+{
+	js->shutdown_deadline = mono_now().ns + NS_PER_S;
+	if (js->cluster != NULL)
+		cluster_leave(js->cluster);
+}
+
 static int
 service_turn(void *ctx, struct hub *h)
 {
@@ -222,8 +230,8 @@ service_turn(void *ctx, struct hub *h)
 
 	if (s->jetstream == NULL)
 		return (-1);
-	if (s->jetstream->cluster != NULL && hub_shuts_down(h))
-		cluster_leave(s->jetstream->cluster);
+	if (hub_shuts_down(h) && s->jetstream->shutdown_deadline == 0)
+		begin_shutdown(s->jetstream);
 	sleep_ms = jetstream_turn(s->jetstream);
 	reopen_if_wanted(s);
 	return (sleep_ms);
@@ -271,8 +279,9 @@ service_owes_output(void *ctx)
 {
 	const struct jetstream *js = ((struct service *)ctx)->jetstream;
 
-	if (js != NULL && js->cluster != NULL && hub_shuts_down(js->hub))
-		return (cluster_is_leaving(js->cluster));
+	if (js != NULL && hub_shuts_down(js->hub))
+		return ((js->queue_count > 0 && js->now < js->shutdown_deadline) ||
+		    (js->cluster != NULL && cluster_is_leaving(js->cluster)));
 	return (js != NULL && hub_restarting(js->hub) &&
 	    (holds_owe_output(js) ||
 		(js->cluster != NULL && !hub_has_ended(js->hub, ROLE_RAFT) && cluster_owes_output(js->cluster))));

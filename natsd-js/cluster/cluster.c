@@ -222,9 +222,6 @@ cluster_owes_output(const struct cluster *cl)
 void
 cluster_leave(struct cluster *cl)
 {
-	if (cl->control->shutdown_deadline != 0)
-		return;
-	cl->control->shutdown_deadline = cl->js->now + NS_PER_S;
 	pass_begin(cl, PASS_LEAVE, (struct pass_ops){ .replica = replica_leave });
 }
 
@@ -240,8 +237,7 @@ cluster_is_leaving(const struct cluster *cl)
 	const struct jetstream *js = cl->js;
 	struct group *g;
 
-	if (pass_is_running(cl, PASS_LEAVE) ||
-	    (js->now < cl->control->shutdown_deadline && (withdrawal_is_pending(js, js->withdrawal) || js->queue_count > 0)))
+	if (pass_is_running(cl, PASS_LEAVE) || (js->now < js->shutdown_deadline && withdrawal_is_pending(js, js->withdrawal)))
 		return (true);
 	if (hub_has_ended(js->hub, ROLE_RAFT))
 		return (false);

@@ -92,8 +92,6 @@ struct control {
 	 * assignment still bars it.  The meta leader has to be told that the server is available
 	 * again (repair_offer_return). */
 	bool back_from_evacuation;
-	/* During a shutdown, the deadline for requests that are still on their way; otherwise 0. */
-	int64_t shutdown_deadline;
 	/* The meta log was lost, and some streams that are not loaded have yet to be marked on disk
 	 * as having lost it (replica_mark_meta_loss). */
 	bool has_unmarked_streams;
@@ -176,8 +174,8 @@ void cluster_free(struct cluster *);
  * lost if this process ended now. */
 bool cluster_owes_output(const struct cluster *);
 
-/* cluster_leave - stops the streams and consumers from taking new requests.  Called in each turn of
- * a shutdown. */
+/* cluster_leave - stops the streams and consumers from taking new requests.  Called once, when
+ * a shutdown begins. */
 void cluster_leave(struct cluster *);
 /* cluster_is_leaving - during a shutdown: whether a stream or consumer may still owe a reply. */
 bool cluster_is_leaving(const struct cluster *);

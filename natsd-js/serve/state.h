@@ -94,6 +94,8 @@ struct jetstream {
 	uint64_t stale;			/* dropped, because another server may have served them */
 	uint64_t refused;		/* because their queue was full */
 	int64_t refusal_logged_at;
+	/* During a shutdown, the deadline for requests that are parked or still on their way; otherwise 0. */
+	int64_t shutdown_deadline;
 	struct { /* the last account that has published little (dispatch/commit_share.h) */
 		uint32_t account;
 		int64_t until, other_until; /* of that account, and of the one before */

@@ -174,6 +174,21 @@ def waiting_requests_take_few_turns():
 
 
 @case
+def a_shutdown_serves_waiting_publishes():
+	with slow_disk() as (a, _, disk):
+		a.store("s.a")
+		disk.set_stalled(True)
+		a.post("$JS.API.STREAM.MSG.DELETE.S", {"seq": 1}, reply=a.replies.subject)
+		flood(a, 10)  # parked behind the erasure
+		becomes(lambda: metric(a.server, "natsd_jetstream_waiting_requests") >= 10, True)
+		a.server.process.send_signal(signal.SIGTERM)
+		a.server.wait_log("Initiating Shutdown")
+		disk.set_stalled(False)
+		a.restart()
+		has(a.state(), messages=10, last_seq=11)
+
+
+@case
 def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 	bodies = [letter * 20000 for letter in "abcd"]
 	with slow_disk() as (a, b, disk):
