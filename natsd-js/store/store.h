@@ -183,6 +183,9 @@ bool stream_ids_are_stalled(const struct stream *, struct mono since);
  * store_expect_space - the caller has removed messages of so many bytes, whose space comes back only with a later checkpoint.
  *	From 1 MiB on, a full store is LEVEL_CLEARING until it has room, and for two seconds at most.  stream_delete calls it by itself.
  * store_shortfall - the bytes that a full store lacks for messages.
+ * store_shortfall_is_provisional - that figure may be too high, because a checkpoint is writing messages: until it ends, they
+ *	count both as unwritten and in their files, and the files that it replaces still exist.  WAIT_ROOM tells when the disk
+ *	has been measured again.  A full store takes no new messages, so this lasts for at most two checkpoints of each thread.
  * store_breathing_room - so many more, a few blocks, let it work for a while.
  */
 #define STORE_BREATHING_BLOCKS 4u
@@ -191,6 +194,7 @@ enum space_rule store_rule(const struct store *, enum space_use);
 bool store_is_full(const struct store *);
 void store_expect_space(struct store *, uint64_t bytes);
 uint64_t store_shortfall(const struct store *);
+bool store_shortfall_is_provisional(const struct store *);
 uint64_t store_breathing_room(const struct store *);
 
 /*
@@ -282,7 +286,7 @@ struct store_seen {
 	unsigned phase; /* of the checkpoint; 0: none runs */
 	unsigned segments, recounts;
 	enum space_level level;
-	bool failing;
+	bool failing, is_provisional;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 

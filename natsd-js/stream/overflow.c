@@ -182,7 +182,7 @@ overflow_make_room(struct js_stream *s)
 	STEPS_UNIT(gives_way = free_disk_space(s));
 	if (gives_way)
 		store_expect_space(store, UINT64_MAX);
-	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT)
+	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT || store_shortfall_is_provisional(store))
 		return (WAIT_ROOM);
 	s->eviction.next_attempt_at = s->js->now + JUDGE_NS;
 	s->js->has_refused_message = true;

@@ -12,8 +12,9 @@
  * nats-server does, and small messages take more than that on disk.  At most the excess is evicted,
  * and nothing unless that would make room.
  *
- * If no step helps, the message is refused.  A follower whose disk is full asks its leader to evict
- * the messages on all replicas.
+ * If no step helps, the message is refused; but while a checkpoint writes earlier messages the disk
+ * looks fuller than it is, so the message waits for that.  A follower whose disk is full asks its
+ * leader to evict the messages on all replicas.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H

@@ -18,7 +18,7 @@
 
 struct totals { /* of all owners */
 	uint64_t intake, waits, most_pending, heap, block, state, streams, index_merge, index_copy;
-	bool awaits_cut, is_unsettled;
+	bool awaits_cut, is_unsettled, writes_messages;
 };
 
 static struct space *
@@ -77,6 +77,7 @@ add_up(const struct store *store)
 		const struct space *x = &store->shared->owners[i]->commit->space;
 		uint64_t pending = x->pending, block = x->block, state = x->state;
 
+		t.writes_messages |= x->writes_messages; /* before `waits`, which is published first */
 		t.intake += x->intake;
 		t.waits += x->waits;
 		t.most_pending = MAX(t.most_pending, pending);
@@ -183,6 +184,7 @@ look(struct store *store, struct totals *t, struct space_gauge *g, struct mono n
 
 	x->look_at = mono_add_ms(now, SPACE_MS);
 	x->look_beyond = UINT64_MAX;
+	x->is_provisional = t->writes_messages;
 	if (disk_space(store->disk, store->top, &free_bytes) != 0)
 		return (false);
 	add_indexes(store, t);
@@ -328,6 +330,8 @@ publish_own(struct store *store)
 	uint64_t pending = cached + space_replay_bytes(store);
 
 	x->waits = cached + store->blocks->large_bytes;
+	if (x->writes_messages && (store->phase == CHECKPOINT_IDLE || store->phase == CHECKPOINT_ASIDE))
+		x->writes_messages = false;
 	atomic_store_explicit(&x->pending, pending, memory_order_relaxed);
 	atomic_store_explicit(&x->is_settled, pending * store->shared->count <= COVER_LEAST / 2, memory_order_relaxed);
 	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
@@ -376,7 +380,13 @@ space_replay_bytes(const struct store *store)
 void
 space_cut_begins(struct store *store)
 {
-	store->commit->space.large_in_cut = space_replay_bytes(store);
+	struct space *x = &store->commit->space;
+
+	x->large_in_cut = space_replay_bytes(store);
+	x->writes_messages = x->appended != x->appended_at_cut;
+	x->appended_at_cut = x->appended;
+	if (x->writes_messages)
+		shared_space(store)->is_provisional = true;
 }
 
 void
@@ -479,6 +489,12 @@ store_shortfall(const struct store *store)
 	uint64_t measured = x->shortfall, margin = x->margin, room;
 
 	return (disk_space(store->disk, store->top, &room) != 0 ? measured : MAX(measured, less(margin, room)));
+}
+
+bool
+store_shortfall_is_provisional(const struct store *store)
+{
+	return (shared_space(store)->is_provisional);
 }
 
 uint64_t

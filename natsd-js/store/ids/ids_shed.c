@@ -158,8 +158,9 @@ store_shed_ids(struct store *any, bool spares_messages)
 	struct shedding most = { .stream = NULL };
 	struct mono now = mono_now();
 
-	if (!spares_messages && mono_before(now, shared->shed_at))
+	if (!spares_messages && mono_before(now, shared->shed_at) && shared->shed_was_provisional == store_shortfall_is_provisional(any))
 		return (NULL);
+	shared->shed_was_provisional = store_shortfall_is_provisional(any);
 	total = find_most(any->shared, &most);
 	if (most.stream != NULL && (spares_messages || total >= 2 * shortfall))
 		most = plan_for(most.stream, MIN(shortfall + store_breathing_room(any), MAX(shortfall, total / 2)));

@@ -8,10 +8,11 @@ import random
 import re
 import shutil
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
-from harness import Server, add, becomes, equal, main, need_long, test, true, wait_until
+from harness import Server, add, becomes, build_dir, equal, main, need_long, test, true, volatile_disk, wait_until
 from harness.cluster import Cluster, frozen
 from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
@@ -458,6 +459,28 @@ def small_messages_go_on_after_their_admission_beside_a_stream_without_a_limit()
 		js.stream(max_bytes=13 * MIB)
 		send_small(js, 0, 200000, "ids")
 		js.server.wait_log("removes old messages before it reaches max_bytes")
+
+
+@test(server=False, natsd_only=True)
+def no_publish_is_refused_for_space_that_a_running_checkpoint_gives_back():
+	with (tempfile.TemporaryDirectory() as top,
+	      Server(settings("max_file_store: 1G"), workers=1, start=False, http=True, binary=volatile_disk.install(build_dir(), top)) as server,
+	      volume(store_of(server).parent, 32) as folder):
+		disk = volatile_disk.VolatileDisk(server.dir)
+		server.start()
+		with JetStream(server) as js:
+			js.stream(max_msgs=1)
+			js.store("s.a", body="x" * 1000000)
+			js.restart()
+			disk.set_faults(volatile_disk.REMOVAL_HANGS, ".blk")
+			js.store("s.a", body="x" * 100000)
+			wait_until(disk.hangs, "the checkpoint that deletes the first block")
+			(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - MIB * 3 // 4))
+			server.wait_log("the disk is full")
+			js.post("s.a", reply=js.replies.subject)
+			wait_until(lambda: metric(server, "natsd_jetstream_waiting_requests") == 1 or "refuses messages" in server.log(), "the publish")
+			disk.set_faults(0)
+			equal(js.replies.next().json, {"stream": "S", "seq": 3})
 
 
 @test(server=False, natsd_only=True)
