@@ -1,5 +1,6 @@
 """engine - runs one scenario against one server and returns what its sockets saw."""
 
+import functools
 import json
 import os
 import re
@@ -26,6 +27,31 @@ HANDSHAKE_FIRST_S = 0.04  # with handshake_first: auto, the server sends INFO in
 
 class Trouble(Exception):
 	"""The server did not do what the steps wait for."""
+
+
+@functools.cache
+def tls_context(**options):
+	"""Cached, because making one uses up much of HANDSHAKE_FIRST_S on a busy machine."""
+	context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+	context.check_hostname = False
+	certs = os.path.join(HERE, "certs")
+	context.load_verify_locations(os.path.join(certs, options.get("ca", "ca") + ".pem"))
+	if "cert" in options:
+		name = os.path.join(certs, options["cert"])
+		context.load_cert_chain(name + ".pem", name + ".key")
+	if "v" in options:
+		version = {"1.2": ssl.TLSVersion.TLSv1_2, "1.3": ssl.TLSVersion.TLSv1_3,
+		           "1.1": ssl.TLSVersion.TLSv1_1}[options["v"]]
+		context.minimum_version, context.maximum_version = ssl.TLSVersion.TLSv1, version
+		if options["v"] == "1.1":
+			context.set_ciphers("ALL:@SECLEVEL=0")
+		elif options["v"] == "1.3":
+			context.minimum_version = version
+	if "ciphers" in options:
+		context.set_ciphers(options["ciphers"])
+	if "curve" in options:
+		context.set_ecdh_curve(options["curve"])
+	return context
 
 
 class Diag:
@@ -156,25 +182,7 @@ class Conn:
 		        time.monotonic() - self.opened > 1)
 
 	def tls(self, options):
-		context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-		context.check_hostname = False
-		certs = os.path.join(HERE, "certs")
-		context.load_verify_locations(os.path.join(certs, options.get("ca", "ca") + ".pem"))
-		if "cert" in options:
-			name = os.path.join(certs, options["cert"])
-			context.load_cert_chain(name + ".pem", name + ".key")
-		if "v" in options:
-			version = {"1.2": ssl.TLSVersion.TLSv1_2, "1.3": ssl.TLSVersion.TLSv1_3,
-			           "1.1": ssl.TLSVersion.TLSv1_1}[options["v"]]
-			context.minimum_version, context.maximum_version = ssl.TLSVersion.TLSv1, version
-			if options["v"] == "1.1":
-				context.set_ciphers("ALL:@SECLEVEL=0")
-			elif options["v"] == "1.3":
-				context.minimum_version = version
-		if "ciphers" in options:
-			context.set_ciphers(options["ciphers"])
-		if "curve" in options:
-			context.set_ecdh_curve(options["curve"])
+		context = tls_context(**options)
 		try:
 			self.socket.settimeout(harness.seconds(self.run.timeout))
 			self.socket = context.wrap_socket(self.socket, server_hostname=options.get("name", "localhost"))
