@@ -64,11 +64,17 @@ class Model:
 
 	def skipped_by_nats_server(self, publisher, audience):
 		"""If a leaf node's request names queue groups, a nats-server as its hub serves only those behind a service import too."""
-		hubs = [hub for site in self.plan.sites for hub in site.uplinks("B") if hub.zone == HUBS]
-		if publisher.site.zone == HUBS or not any(hub.foreign for hub in hubs):
+		if not any(hub.foreign for hub in self.hubs_above(publisher.site.zone)):
 			return []
-		named = any(party.group and there.startswith("ask.") and party.site.zone != publisher.site.zone for party, there in audience.items())
-		return [party for party in audience if named and party.group and party.account == "A"]
+		named = {party.group for party, there in audience.items()
+		         if party.group and there.startswith("ask.") and party.site.zone != publisher.site.zone}
+		# A name that a nearer member has taken is not passed on, so a group is safe only if the request can name no other.
+		return [party for party in audience if party.group and party.account == "A" and named - {party.group}]
+
+	def hubs_above(self, zone):
+		"""The servers by which the messages of account B in this zone enter the zone HUBS."""
+		hubs = [hub for site in self.plan.sites if site.zone == zone for hub in site.uplinks("B")]
+		return [top for hub in hubs for top in ([hub] if hub.zone == HUBS else self.hubs_above(hub.zone))]
 
 	@staticmethod
 	def receiver(party, subject):
