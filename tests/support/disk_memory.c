@@ -96,6 +96,16 @@ memory_names_copy(struct entries *to, const struct entries *from)
 		names_set(to, from->list[i].name, from->list[i].node);
 }
 
+static void
+list_dir(struct memory *m, struct node *dir)
+{
+	if (dir->is_listed)
+		return;
+	dir->is_listed = true;
+	dir->next_dir = m->dirs;
+	m->dirs = dir;
+}
+
 /* One change of names on one layer. */
 void
 memory_name_apply(struct memory *m, const struct name_change *c, bool hard)
@@ -103,6 +113,7 @@ memory_name_apply(struct memory *m, const struct name_change *c, bool hard)
 	struct node *dir = m->nodes[c->dir], *dir2 = m->nodes[c->dir2];
 	struct entries *e = hard ? &dir->hard_names : &dir->names;
 
+	list_dir(m, c->op == NAME_RENAME ? dir2 : dir);
 	switch (c->op) {
 	case NAME_LINK:
 		names_set(e, c->name, c->node);
@@ -146,6 +157,8 @@ memory_node_make(struct memory *m, bool is_dir)
 		m->nodes = must(reallocarray(m->nodes, m->node_room, sizeof(*m->nodes)));
 	}
 	n->is_dir = is_dir;
+	if (is_dir)
+		list_dir(m, n);
 	m->nodes[m->node_count] = n;
 	return (m->node_count++);
 }
@@ -247,9 +260,15 @@ used(struct memory *m)
 {
 	uint64_t sum = 0;
 
-	for (unsigned i = 0; i < m->node_count; i++)
-		for (size_t k = 0; k < m->nodes[i]->names.count; k++)
-			sum += m->nodes[m->nodes[i]->names.list[k].node]->now.len;
+	for (struct node **link = &m->dirs, *dir; (dir = *link) != NULL;) {
+		for (size_t k = 0; k < dir->names.count; k++)
+			sum += m->nodes[dir->names.list[k].node]->now.len;
+		dir->is_listed = dir->names.count > 0;
+		if (dir->is_listed)
+			link = &dir->next_dir;
+		else
+			*link = dir->next_dir;
+	}
 	return (sum);
 }
 

@@ -40,6 +40,8 @@ struct node {
 	size_t change_count, change_room;
 	uint64_t changed_end; /* no change is to this sector or a later one */
 	struct entries names, hard_names; /* of a directory */
+	struct node *next_dir;
+	bool is_listed; /* in memory.dirs */
 };
 
 enum name_op { NAME_LINK, NAME_UNLINK, NAME_RENAME };
@@ -55,6 +57,7 @@ struct memory {
 	pthread_mutex_t lock; /* of all below */
 	struct node **nodes; /* every file and folder that was ever made */
 	unsigned node_count, node_room;
+	struct node *dirs; /* the folders among them that may have entries */
 	unsigned handles[HANDLES_MAX]; /* node + 1; handle 0 is the root */
 	struct name_change *log;
 	size_t log_count, log_room;
