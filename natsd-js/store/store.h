@@ -183,9 +183,9 @@ bool stream_ids_are_stalled(const struct stream *, struct mono since);
  * store_expect_space - the caller has removed messages of so many bytes, whose space comes back only with a later checkpoint.
  *	From 1 MiB on, a full store is LEVEL_CLEARING until it has room, and for two seconds at most.  stream_delete calls it by itself.
  * store_shortfall - the bytes that a full store lacks for messages.
- * store_shortfall_is_provisional - that figure may be too high, because a checkpoint is writing messages: until it ends, they
+ * store_shortfall_is_provisional - that figure may be too high, because a checkpoint is running: until it ends, its bytes
  *	count both as unwritten and in their files, and the files that it replaces still exist.  WAIT_ROOM tells when the disk
- *	has been measured again.  A full store takes no new messages, so this lasts for at most two checkpoints of each thread.
+ *	has been measured again.  Only true in the first two seconds of a full disk, because a checkpoint may hang.
  * store_breathing_room - so many more, a few blocks, let it work for a while.
  */
 #define STORE_BREATHING_BLOCKS 4u

@@ -27,7 +27,7 @@ store_events(const struct store *store, struct store_seen *seen)
 	*seen = (struct store_seen){ store->phases, journal_wiped(store->journal),
 		store->shared->owners[0]->blocks->all_large_bytes, space_cache_bytes(store), store->phase, journal_free_segments(store->journal),
 		store->subjects->recounts_ended, store_level(store), journal_error(store->journal, NULL),
-		store_is_full(store) && store_shortfall_is_provisional(store) };
+		store_shortfall_is_provisional(store) };
 	room = seen->phases != was.phases || seen->wipes != was.wipes || seen->large_bytes < was.large_bytes ||
 	    seen->cache_bytes > was.cache_bytes || seen->segments > was.segments || seen->level != was.level || seen->failing != was.failing ||
 	    seen->is_provisional != was.is_provisional;

@@ -156,7 +156,8 @@ struct js_stream {
 		 * messages. */
 		uint64_t limit;
 		int64_t at;	   /* monotonic time at which messages were last evicted */
-		int64_t next_attempt_at;  /* earliest time for the next attempt to make room */
+		/* The earliest time for the next attempt to make room; [1] while the store's shortfall is provisional. */
+		int64_t next_attempt_at[2];
 		int64_t published_at;	  /* monotonic time at which a message last arrived */
 	} eviction;
 	int64_t ids_shed_at; /* when the log last said that a full disk shortens its duplicate window; 0: never */

@@ -166,13 +166,16 @@ enum result
 overflow_make_room(struct js_stream *s)
 {
 	struct store *store = s->lane->store;
-	bool gives_way;
+	bool gives_way, is_provisional;
 
 	s->eviction.published_at = s->js->now;
 	if (store_rule(store, USE_MESSAGE) != SPACE_REFUSE)
 		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
-	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.next_attempt_at)
+	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL)
 		return (RESULT_OK);
+	is_provisional = store_shortfall_is_provisional(store);
+	if (s->js->now < s->eviction.next_attempt_at[is_provisional])
+		return (is_provisional ? WAIT_ROOM : RESULT_OK);
 	/* Freeing space may drop the message ids of any stream, including those that other threads
 	 * are serving now.  So retry on the hub's thread. */
 	if (s->lane->forked)
@@ -182,9 +185,11 @@ overflow_make_room(struct js_stream *s)
 	STEPS_UNIT(gives_way = free_disk_space(s));
 	if (gives_way)
 		store_expect_space(store, UINT64_MAX);
-	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT || store_shortfall_is_provisional(store))
+	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT)
 		return (WAIT_ROOM);
-	s->eviction.next_attempt_at = s->js->now + JUDGE_NS;
+	s->eviction.next_attempt_at[is_provisional] = s->js->now + JUDGE_NS;
+	if (is_provisional)
+		return (WAIT_ROOM);
 	s->js->has_refused_message = true;
 	return (RESULT_OK);
 }

@@ -12,9 +12,9 @@
  * nats-server does, and small messages take more than that on disk.  At most the excess is evicted,
  * and nothing unless that would make room.
  *
- * If no step helps, the message is refused; but while a checkpoint writes earlier messages the disk
- * looks fuller than it is, so the message waits for that.  A follower whose disk is full asks its
- * leader to evict the messages on all replicas.
+ * If no step helps, the message is refused.  It waits instead while the store's shortfall is
+ * provisional, since a running checkpoint makes the disk look fuller than it is.  A follower whose
+ * disk is full asks its leader to evict the messages on all replicas.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H

@@ -7,7 +7,7 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define CLEARING_MS 2000	  /* for which messages wait for the space of a removal */
+#define CLEARING_MS 2000	  /* for which messages wait for the space of a removal, or for a running checkpoint */
 #define CLEARING_LEAST (1u << 20) /* bytes that are worth that wait */
 #define INTAKE_SHARE 4u		  /* A message may be in the journal, its block and a copy of that at once. */
 #define COVER_LEAST (2u << 20)
@@ -18,7 +18,7 @@
 
 struct totals { /* of all owners */
 	uint64_t intake, waits, most_pending, heap, block, state, streams, index_merge, index_copy;
-	bool awaits_cut, is_unsettled, writes_messages;
+	bool awaits_cut, is_unsettled, is_in_cut;
 };
 
 static struct space *
@@ -77,7 +77,7 @@ add_up(const struct store *store)
 		const struct space *x = &store->shared->owners[i]->commit->space;
 		uint64_t pending = x->pending, block = x->block, state = x->state;
 
-		t.writes_messages |= x->writes_messages; /* before `waits`, which is published first */
+		t.is_in_cut |= x->is_in_cut; /* Read it before `waits`: the owner updates `waits` and then clears this. */
 		t.intake += x->intake;
 		t.waits += x->waits;
 		t.most_pending = MAX(t.most_pending, pending);
@@ -175,6 +175,15 @@ publish_cover(struct store *store, const struct space_gauge *g)
 	store->commit->space.cache_bytes = bytes / store->shared->count;
 }
 
+static void
+set_level(struct space *x, enum space_level level, struct mono now)
+{
+	if (x->level < LEVEL_FULL)
+		x->newly_full_until = mono_add_ms(now, CLEARING_MS);
+	x->is_newly_full = level >= LEVEL_FULL && mono_before(now, x->newly_full_until);
+	x->level = level;
+}
+
 /* false: the system does not tell. */
 static bool
 look(struct store *store, struct totals *t, struct space_gauge *g, struct mono now)
@@ -184,13 +193,13 @@ look(struct store *store, struct totals *t, struct space_gauge *g, struct mono n
 
 	x->look_at = mono_add_ms(now, SPACE_MS);
 	x->look_beyond = UINT64_MAX;
-	x->is_provisional = t->writes_messages;
+	x->met_cut = t->is_in_cut;
 	if (disk_space(store->disk, store->top, &free_bytes) != 0)
 		return (false);
 	add_indexes(store, t);
 	track_clearing(x, t, now);
 	*g = gauge_of(store, t, free_bytes);
-	x->level = space_level(g);
+	set_level(x, space_level(g), now);
 	x->margin = g->margin;
 	x->shortfall = less(g->margin, g->free);
 	x->look_beyond = t->intake + less(g->free, g->ample) / INTAKE_SHARE;
@@ -330,8 +339,8 @@ publish_own(struct store *store)
 	uint64_t pending = cached + space_replay_bytes(store);
 
 	x->waits = cached + store->blocks->large_bytes;
-	if (x->writes_messages && (store->phase == CHECKPOINT_IDLE || store->phase == CHECKPOINT_ASIDE))
-		x->writes_messages = false;
+	if (x->is_in_cut && (store->phase == CHECKPOINT_IDLE || store->phase == CHECKPOINT_ASIDE))
+		x->is_in_cut = false;
 	atomic_store_explicit(&x->pending, pending, memory_order_relaxed);
 	atomic_store_explicit(&x->is_settled, pending * store->shared->count <= COVER_LEAST / 2, memory_order_relaxed);
 	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
@@ -383,10 +392,8 @@ space_cut_begins(struct store *store)
 	struct space *x = &store->commit->space;
 
 	x->large_in_cut = space_replay_bytes(store);
-	x->writes_messages = x->appended != x->appended_at_cut;
-	x->appended_at_cut = x->appended;
-	if (x->writes_messages)
-		shared_space(store)->is_provisional = true;
+	x->is_in_cut = true;
+	shared_space(store)->met_cut = true;
 }
 
 void
@@ -494,7 +501,7 @@ store_shortfall(const struct store *store)
 bool
 store_shortfall_is_provisional(const struct store *store)
 {
-	return (shared_space(store)->is_provisional);
+	return (shared_space(store)->is_newly_full && shared_space(store)->met_cut);
 }
 
 uint64_t

@@ -39,14 +39,15 @@ struct space {
 	_Atomic uint64_t state;	  /* size of the largest state file */
 	_Atomic uint32_t streams;
 	_Atomic uint64_t freeing_cut; /* the checkpoint that will delete the files of the last removal; 0: it has ended */
-	uint64_t appended_at_cut;     /* `appended` when the latest checkpoint began */
-	_Atomic bool writes_messages; /* a checkpoint with new messages was running in the owner's last turn */
+	_Atomic bool is_in_cut;	      /* a checkpoint was running when `waits` was set, or has begun since */
 
 	/* These describe the whole store, and are used only in its first owner. */
 	_Atomic enum space_level level;
 	_Atomic uint64_t margin;      /* the free space below which new messages are refused */
 	_Atomic uint64_t shortfall;   /* how much more free space new messages needed at the last measurement */
-	_Atomic bool is_provisional;  /* a checkpoint with new messages was running at the last measurement, or has begun since */
+	_Atomic bool met_cut;	      /* any owner's checkpoint was running at the last measurement, or has begun since */
+	_Atomic bool is_newly_full;   /* the last measurement found the disk full, and came before newly_full_until */
+	struct mono newly_full_until;
 	_Atomic uint64_t cache_bytes; /* the most `pending` that the reserve covers, for each owner */
 	_Atomic uint64_t freed;	      /* size of recent removals that have not yet made publishes wait for their space */
 	struct mono clearing_until;   /* until when publishes on a full disk wait for that space; 0: they do not */

@@ -153,21 +153,20 @@ find_most(struct store_shared *shared, struct shedding *most)
 struct stream *
 store_shed_ids(struct store *any, bool spares_messages)
 {
-	struct store_ids *shared = any->shared->owners[0]->ids;
+	struct mono *shed_at = &any->shared->owners[0]->ids->shed_at[store_shortfall_is_provisional(any)];
 	uint64_t shortfall = store_shortfall(any), total;
 	struct shedding most = { .stream = NULL };
 	struct mono now = mono_now();
 
-	if (!spares_messages && mono_before(now, shared->shed_at) && shared->shed_was_provisional == store_shortfall_is_provisional(any))
+	if (!spares_messages && mono_before(now, *shed_at))
 		return (NULL);
-	shared->shed_was_provisional = store_shortfall_is_provisional(any);
 	total = find_most(any->shared, &most);
 	if (most.stream != NULL && (spares_messages || total >= 2 * shortfall))
 		most = plan_for(most.stream, MIN(shortfall + store_breathing_room(any), MAX(shortfall, total / 2)));
 	else
 		most.bytes = 0;
 	if (most.bytes == 0) {
-		shared->shed_at = mono_add_ms(now, SPACE_MS);
+		*shed_at = mono_add_ms(now, SPACE_MS);
 		return (NULL);
 	}
 	shed(&most);

@@ -13,9 +13,9 @@ struct store_ids {
 	uint64_t bytes;	      /* memory that the id tables of all streams take */
 	struct mono spill_at; /* after a failure: earliest time to move ids to files again */
 	/* On a full disk: the earliest time to search again for deduplication ids to drop.  The
-	 * stores of one directory all use the first store's value. */
-	struct mono shed_at;
-	bool shed_was_provisional; /* the last search used a provisional shortfall, so the final one need not wait for shed_at */
+	 * stores of one directory all use the first store's value.  [1] applies while the shortfall
+	 * is provisional. */
+	struct mono shed_at[2];
 	struct buf scratch;   /* holds the record last read while a log of message ids is copied */
 	bool spill_failing;
 	/* some stream may have discarded hash tables of message ids whose files are yet to be

@@ -275,7 +275,8 @@ compaction_stage(struct store *store)
 	(void)store_cut_soon(store);
 	/*
 	 * Before each checkpoint, compaction may copy about as many bytes as the write cache holds.
-	 * That keeps pace with new messages, since rewriting a block frees at least what it copies.
+	 * That keeps pace with new messages, since rewriting a block frees at least what it copies,
+	 * unless the disk is tight.
 	 */
 	if (pass->cut != store->cuts_begun + 1)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,

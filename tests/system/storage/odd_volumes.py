@@ -461,8 +461,9 @@ def small_messages_go_on_after_their_admission_beside_a_stream_without_a_limit()
 		js.server.wait_log("removes old messages before it reaches max_bytes")
 
 
-@test(server=False, natsd_only=True)
-def no_publish_is_refused_for_space_that_a_running_checkpoint_gives_back():
+@contextlib.contextmanager
+def full_during_a_checkpoint():
+	"""The checkpoint hangs before it deletes a block of S, which would make room.  COPY has the memory stream M as its source."""
 	with (tempfile.TemporaryDirectory() as top,
 	      Server(settings("max_file_store: 1G"), workers=1, start=False, http=True, binary=volatile_disk.install(build_dir(), top)) as server,
 	      volume(store_of(server).parent, 32) as folder):
@@ -472,15 +473,36 @@ def no_publish_is_refused_for_space_that_a_running_checkpoint_gives_back():
 			js.stream(max_msgs=1)
 			js.store("s.a", body="x" * 1000000)
 			js.restart()
+			js.stream("M", storage="memory")
+			js.stream("COPY", sources=[{"name": "M"}])
 			disk.set_faults(volatile_disk.REMOVAL_HANGS, ".blk")
 			js.store("s.a", body="x" * 100000)
 			wait_until(disk.hangs, "the checkpoint that deletes the first block")
 			(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - MIB * 3 // 4))
-			server.wait_log("the disk is full")
-			js.post("s.a", reply=js.replies.subject)
-			wait_until(lambda: metric(server, "natsd_jetstream_waiting_requests") == 1 or "refuses messages" in server.log(), "the publish")
-			disk.set_faults(0)
-			equal(js.replies.next().json, {"stream": "S", "seq": 3})
+			wait_until(lambda: "full" in str(health(server)), "the full disk")
+			try:
+				yield js, disk
+			finally:
+				disk.set_faults(0)
+
+
+@test(server=False, natsd_only=True)
+def no_publish_is_refused_for_space_that_a_running_checkpoint_gives_back():
+	with full_during_a_checkpoint() as (js, disk):
+		js.post("s.a", reply=js.replies.subject)
+		wait_until(lambda: metric(js.server, "natsd_jetstream_waiting_requests") == 1 or "refuses messages" in js.server.log(), "the publish")
+		disk.set_faults(0)
+		equal(js.replies.next().json, {"stream": "S", "seq": 3})
+
+
+@test(server=False, natsd_only=True)
+def a_source_on_a_full_disk_does_not_wait_for_a_hung_checkpoint():
+	with full_during_a_checkpoint() as (js, disk):
+		js.store("m.a")
+		equal(code(js.publish("s.a")), 10023)
+		equal(js.state("COPY")["messages"], 0)
+		disk.set_faults(0)
+		js.reaches("COPY", 1)
 
 
 @test(server=False, natsd_only=True)
