@@ -163,8 +163,8 @@ memory_node_make(struct memory *m, bool is_dir)
 	return (m->node_count++);
 }
 
-static void
-node_free(struct node *n)
+void
+memory_node_free(struct node *n)
 {
 	free(n->now.data);
 	free(n->hard.data);
@@ -567,7 +567,7 @@ memory_free(struct disk *disk)
 	struct memory *m = memory_of(disk);
 
 	for (unsigned i = 0; i < m->node_count; i++)
-		node_free(m->nodes[i]);
+		memory_node_free(m->nodes[i]);
 	free(m->nodes);
 	free(m->log);
 	pthread_mutex_destroy(&m->lock);

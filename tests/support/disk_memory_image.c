@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "tests/support/disk_memory_priv.h"
@@ -127,6 +128,31 @@ image_file(struct node *to, const struct node *from, struct choice *c)
 	}
 }
 
+/* Frees the files without a name, which nothing can bring back after a power cut, and renumbers the other nodes. */
+static void
+drop_deleted(struct memory *image)
+{
+	unsigned *numbers = calloc(image->node_count + 1, sizeof(*numbers)), count = 0;
+
+	assert(numbers != NULL);
+	for (const struct node *dir = image->dirs; dir != NULL; dir = dir->next_dir)
+		for (size_t k = 0; k < dir->names.count; k++)
+			numbers[dir->names.list[k].node] = 1;
+	for (unsigned i = 0; i < image->node_count; i++) {
+		if (numbers[i] == 0 && !image->nodes[i]->is_dir) {
+			memory_node_free(image->nodes[i]);
+			continue;
+		}
+		numbers[i] = count;
+		image->nodes[count++] = image->nodes[i];
+	}
+	image->node_count = count;
+	for (struct node *dir = image->dirs; dir != NULL; dir = dir->next_dir)
+		for (size_t k = 0; k < dir->names.count; k++)
+			dir->names.list[k].node = numbers[dir->names.list[k].node];
+	free(numbers);
+}
+
 static void
 harden(struct memory *m)
 {
@@ -160,6 +186,7 @@ disk_memory_image(struct disk *disk, struct choice *c)
 		if (choose(c, 2) == 1)
 			memory_name_apply(image, &m->log[i], false);
 	pthread_mutex_unlock(&m->lock);
+	drop_deleted(image);
 	harden(image);
 	return (&image->disk);
 }
