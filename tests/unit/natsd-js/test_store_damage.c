@@ -324,6 +324,8 @@ START_TEST(reading_damage_changes_no_size_faults_34)
 		if (x.done && strstr(x.path, ".blk") != NULL) {
 			store = open_store(copy, &err);
 			ck_assert_ptr_nonnull(store);
+			if (store_coding_changes()) /* opening with another key writes files */
+				before = sizes(copy);
 			look(store, &seen);
 			hit += seen.damaged;
 			store_abandon(store);
