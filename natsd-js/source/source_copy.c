@@ -173,7 +173,9 @@ take_message(struct source *src, struct request *rq)
 	if (src->lag == 0)
 		src->silences = 0;
 	track_stall(src, STR_NONE);
-	source_changed(src);
+	/* A delivery that waits must write nothing: the end of that commit would retry it, over and over. */
+	if (!request_is_deferred(rq))
+		source_changed(src);
 }
 
 static void
