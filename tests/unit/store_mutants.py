@@ -211,7 +211,7 @@ MUTANTS += [
      "\t\t\tstream_unstick(s);\n", "", [STUCK]),
     ("the reserve takes no writes", "common/reserve/reserve.c", "!is_lack_of_space(errno) || r->bytes == 0 :", "true :", [FULL]),
     ("a full disk takes messages", "natsd-js/store/commit/commit.c", "(data && space_refuses(s->store, err)) || ", "", [FULL]),
-    ("once full, always full", "natsd-js/store/commit/space.c", "x->level = space_level(g);", "x->level = was_full ? x->level : space_level(g);", [FULL]),
+    ("once full, always full", "natsd-js/store/commit/space.c", "x->level = level;", "x->level = x->level >= LEVEL_FULL ? x->level : level;", [FULL]),
     ("segments that cannot be made count as free", "common/journal/journal_segment.c", "if (files < j->options.segments && !j->no_room)", "if (files < j->options.segments)", [FULL, *JOURNAL]),
     ("commits are counted from 1 again", "natsd-js/store/open.c", "known = s->point_commit > known ? s->point_commit : known;", "(void)s;", [DAMAGE]),
 ]
