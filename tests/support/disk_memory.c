@@ -45,6 +45,18 @@ memory_bytes_resize(struct bytes *b, size_t len)
 	b->len = len;
 }
 
+void
+memory_bytes_copy(struct bytes *to, const struct bytes *from)
+{
+	if (to->room < from->len) {
+		to->room = from->len;
+		to->data = must(realloc(to->data, to->room));
+	}
+	to->len = from->len;
+	if (to->len > 0)
+		memcpy(to->data, from->data, to->len);
+}
+
 /* Sets one sector, as far as the length reaches. */
 void
 memory_set_sector(struct bytes *b, uint64_t sector, const uint8_t *data)
@@ -92,8 +104,12 @@ names_remove(struct entries *e, const char *name, unsigned node)
 void
 memory_names_copy(struct entries *to, const struct entries *from)
 {
-	for (size_t i = 0; i < from->count; i++)
-		names_set(to, from->list[i].name, from->list[i].node);
+	if (to->room < from->count) {
+		to->room = from->count;
+		to->list = must(reallocarray(to->list, to->room, sizeof(*to->list)));
+	}
+	for (to->count = 0; to->count < from->count; to->count++)
+		to->list[to->count] = from->list[to->count];
 }
 
 static void
@@ -129,6 +145,14 @@ memory_name_apply(struct memory *m, const struct name_change *c, bool hard)
 }
 
 static void
+count_logged(struct memory *m, const struct name_change *c, int delta)
+{
+	m->nodes[c->dir]->logged += delta;
+	if (c->op == NAME_RENAME && c->dir2 != c->dir)
+		m->nodes[c->dir2]->logged += delta;
+}
+
+static void
 name_log(struct memory *m, enum name_op op, unsigned dir, const char *name, unsigned dir2,
     const char *name2, unsigned node)
 {
@@ -142,6 +166,7 @@ name_log(struct memory *m, enum name_op op, unsigned dir, const char *name, unsi
 	*c = (struct name_change){ .op = op, .dir = dir, .dir2 = dir2, .node = node };
 	snprintf(c->name, sizeof(c->name), "%s", name);
 	snprintf(c->name2, sizeof(c->name2), "%s", name2);
+	count_logged(m, c, 1);
 	memory_name_apply(m, c, false);
 }
 
@@ -374,18 +399,29 @@ memory_pwritev(struct disk *disk, int handle, const struct iovec *iov, int n, ui
 	return (put);
 }
 
+static bool
+changes_dir(const struct name_change *c, unsigned dir)
+{
+	return (c->dir == dir || (c->op == NAME_RENAME && c->dir2 == dir));
+}
+
+/* Searches the log from its end, because the changes of folders that were deleted without a sync stay in it. */
 static void
 sync_dir(struct memory *m, unsigned dir)
 {
-	size_t kept = 0;
+	size_t kept = m->log_count;
 
-	for (size_t i = 0; i < m->log_count; i++) {
+	for (int left = m->nodes[dir]->logged; left > 0;)
+		left -= changes_dir(&m->log[--kept], dir);
+	for (size_t i = kept; i < m->log_count; i++) {
 		struct name_change *c = &m->log[i];
 
-		if (c->dir == dir || (c->op == NAME_RENAME && c->dir2 == dir))
+		if (changes_dir(c, dir)) {
+			count_logged(m, c, -1);
 			memory_name_apply(m, c, true);
-		else
+		} else {
 			m->log[kept++] = *c;
+		}
 	}
 	m->log_count = kept;
 }

@@ -113,9 +113,7 @@ image_file(struct node *to, const struct node *from, struct choice *c)
 	const struct change *size = pick(from, true, 0, c), *sector;
 	size_t len = size == NULL ? from->hard.len : (size_t)size->number;
 
-	memory_bytes_resize(&to->now, from->hard.len);
-	if (from->hard.len > 0)
-		memcpy(to->now.data, from->hard.data, from->hard.len);
+	memory_bytes_copy(&to->now, &from->hard);
 	memory_bytes_resize(&to->now, len);
 	for (size_t i = 0; i < from->change_count; i++) {
 		if (from->changes[i].is_size || !first_change(from, i))
@@ -128,23 +126,39 @@ image_file(struct node *to, const struct node *from, struct choice *c)
 	}
 }
 
-/* Frees the files without a name, which nothing can bring back after a power cut, and renumbers the other nodes. */
+static void
+mark_reachable(const struct memory *m, unsigned node, unsigned *marks)
+{
+	const struct entries *names = &m->nodes[node]->names;
+
+	marks[node] = 1;
+	for (size_t i = 0; i < names->count; i++)
+		if (marks[names->list[i].node] == 0)
+			mark_reachable(m, names->list[i].node, marks);
+}
+
+/* Frees the files and folders without a path, which nothing can bring back after a power cut, and renumbers the others. */
 static void
 drop_deleted(struct memory *image)
 {
 	unsigned *numbers = calloc(image->node_count + 1, sizeof(*numbers)), count = 0;
 
 	assert(numbers != NULL);
-	for (const struct node *dir = image->dirs; dir != NULL; dir = dir->next_dir)
-		for (size_t k = 0; k < dir->names.count; k++)
-			numbers[dir->names.list[k].node] = 1;
+	mark_reachable(image, 0, numbers);
+	image->dirs = NULL;
 	for (unsigned i = 0; i < image->node_count; i++) {
-		if (numbers[i] == 0 && !image->nodes[i]->is_dir) {
-			memory_node_free(image->nodes[i]);
+		struct node *n = image->nodes[i];
+
+		if (numbers[i] == 0) {
+			memory_node_free(n);
 			continue;
 		}
 		numbers[i] = count;
-		image->nodes[count++] = image->nodes[i];
+		image->nodes[count++] = n;
+		if (n->is_dir) {
+			n->next_dir = image->dirs;
+			image->dirs = n;
+		}
 	}
 	image->node_count = count;
 	for (struct node *dir = image->dirs; dir != NULL; dir = dir->next_dir)
@@ -159,11 +173,9 @@ harden(struct memory *m)
 	for (unsigned i = 0; i < m->node_count; i++) {
 		struct node *n = m->nodes[i];
 
-		memory_bytes_resize(&n->hard, n->now.len);
-		if (n->now.len > 0)
-			memcpy(n->hard.data, n->now.data, n->now.len);
+		memory_bytes_copy(&n->hard, &n->now);
 		n->change_count = 0;
-		n->hard_names.count = 0;
+		n->logged = 0;
 		memory_names_copy(&n->hard_names, &n->names);
 	}
 	m->log_count = 0;
@@ -203,9 +215,7 @@ disk_memory_copy(struct disk *disk)
 
 		memory_node_make(copy, from->is_dir);
 		memory_names_copy(&copy->nodes[i]->names, &from->names);
-		memory_bytes_resize(&copy->nodes[i]->now, from->now.len);
-		if (from->now.len > 0)
-			memcpy(copy->nodes[i]->now.data, from->now.data, from->now.len);
+		memory_bytes_copy(&copy->nodes[i]->now, &from->now);
 	}
 	pthread_mutex_unlock(&m->lock);
 	harden(copy);

@@ -40,6 +40,7 @@ struct node {
 	size_t change_count, change_room;
 	uint64_t changed_end; /* no change is to this sector or a later one */
 	struct entries names, hard_names; /* of a directory */
+	int logged; /* entries of memory.log that change this directory */
 	struct node *next_dir;
 	bool is_listed; /* in memory.dirs */
 };
@@ -77,6 +78,7 @@ struct memory *memory_make(uint64_t capacity);
 unsigned memory_node_make(struct memory *, bool is_dir); /* its number */
 void memory_node_free(struct node *);
 void memory_bytes_resize(struct bytes *, size_t len);
+void memory_bytes_copy(struct bytes *to, const struct bytes *from);
 void memory_set_sector(struct bytes *, uint64_t sector, const uint8_t *);
 void memory_names_copy(struct entries *to, const struct entries *from);
 void memory_name_apply(struct memory *, const struct name_change *, bool hard);
