@@ -3,7 +3,7 @@
  * comes back on the same memory.  Nothing may be lost, changed, doubled once released, or come out
  * of order, and nobody may sleep through what there is to do.
  *
- *	torture_ring [kills [seed]]
+ *	torture_ring [kills]
  */
 #include "config.h"
 
@@ -25,6 +25,7 @@
 #include "common/base/num.h"
 #include "common/ring/ring.h"
 #include "common/ring/ring_shared.h"
+#include "tests/unit/seed.h"
 
 #define RING_BYTES (64u << 10)
 #define KILLS_SHORT 400u
@@ -329,7 +330,7 @@ argument(const char *text, uint64_t otherwise)
 	if (text == NULL)
 		return (otherwise);
 	if (num_parse_u64(str_of(text), 1, UINT32_MAX, &v) != 0)
-		fail("usage: torture_ring [kills [seed]]");
+		fail("usage: torture_ring [kills]");
 	return (v);
 }
 
@@ -338,14 +339,12 @@ main(int argc, char *argv[])
 {
 	const char *longer = getenv("NATSD_LONG");
 	struct torture t = { 0 };
-	uint64_t kills, seed;
+	struct seed seed = seed_start("torture_ring");
+	uint64_t kills;
 	struct err err;
 
 	kills = argument(argc > 1 ? argv[1] : NULL, longer != NULL ? KILLS_LONG : KILLS_SHORT);
-	seed = argument(argc > 2 ? argv[2] : NULL, (uint32_t)mono_now().ns | 1);
-	t.seed = (uint32_t)seed;
-	printf("seed %u\n", t.seed);
-	fflush(stdout);
+	t.seed = (uint32_t)seed_next(&seed) | 1;
 	t.ledger = mmap(NULL, sizeof(*t.ledger), PROT_READ | PROT_WRITE,
 	    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (t.ledger == MAP_FAILED)
