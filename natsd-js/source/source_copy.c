@@ -163,7 +163,9 @@ take_message(struct source *src, struct request *rq)
 	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == RESULT_OK) {
 		src->number++;
 		src->seq = of.seq;
-	} else if (!request_is_deferred(rq)) {
+	} else if (request_is_deferred(rq)) {
+		return; /* change nothing: the message is not stored yet, and a commit would retry it at once */
+	} else {
 		src->failures = 2; /* back off, or a full stream would retry in a tight loop */
 		source_restart(src);
 		return;
@@ -173,9 +175,7 @@ take_message(struct source *src, struct request *rq)
 	if (src->lag == 0)
 		src->silences = 0;
 	track_stall(src, STR_NONE);
-	/* A delivery that waits must write nothing: the end of that commit would retry it, over and over. */
-	if (!request_is_deferred(rq))
-		source_changed(src);
+	source_changed(src);
 }
 
 static void
