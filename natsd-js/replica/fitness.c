@@ -480,6 +480,24 @@ contest_of(const struct replica *r, bool outranked)
 	return (another_can_lead(r, true) ? CONTEST_VACANT_UNRECONCILED : CONTEST_VACANT_ALONE);
 }
 
+/*
+ * A stream's leader with a full disk can still reply, so it steps down in stages before it stops
+ * campaigning.  The stages are shorter than a publish may wait for a checkpoint, and begin after
+ * that wait.  Returns whether the leader needs more time.
+ */
+static bool
+step_down_if_full(struct replica *r)
+{
+	const struct js_stream *s = r->stream;
+
+	if (r->consumer != NULL || r->log.standing.state != FITNESS_FULL || r->duty != DUTY_LEAD || !r->group.leading ||
+	    (r->group.opening.options & GROUP_OBSERVER) || r->step_down == STEP_DOWN_OFFERED)
+		return (false);
+	if (r->step_down == STEP_DOWN_NONE && (s->requests.parked.count == 0 || !store_shortfall_is_provisional(s->lane->store)))
+		replica_step_down(r, 0);
+	return (true);
+}
+
 static void
 take_stance(struct replica *r, bool outranked)
 {
@@ -488,6 +506,8 @@ take_stance(struct replica *r, bool outranked)
 
 	track_rival(&r->rival, outranked && claim != CLAIM_FULL, is_vacant(&r->group), r->stream->js->now);
 	stance = candidacy_stance(claim, contest_of(r, outranked));
+	if (stance == STANCE_YIELDING && step_down_if_full(r))
+		return;
 	group_observe(&r->group, stance == STANCE_RELAY || stance == STANCE_OBSERVER, stance == STANCE_YIELDING || stance == STANCE_OBSERVER);
 }
 

@@ -3,7 +3,6 @@
 
 import contextlib
 import itertools
-import os
 import random
 import re
 import shutil
@@ -13,11 +12,11 @@ import time
 from pathlib import Path
 
 from harness import Server, add, becomes, build_dir, equal, main, need_long, test, true, volatile_disk, wait_until
-from harness.cluster import Cluster, frozen
+from harness.cluster import META, Cluster, frozen
 from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, settings, store_of
-from harness.volumes import fill_folder, real_bytes, volume
+from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
 from harness.web import health, metric
 
 MIB = 1 << 20
@@ -121,7 +120,7 @@ def send_small(js, first, count, kind, subject="s.a", until_refused=False):
 		elif kind == "updates":
 			js.send("".join(f"PUB s.{random.randrange(400000)} {inbox.subject} 20\r\n{n:020}\r\n" for n in numbers))
 		elif kind == "random":
-			js.send(b"".join(b"PUB s.%s %s 100\r\n%s\r\n" % (os.urandom(16).hex().encode(), inbox.subject.encode(), os.urandom(100))
+			js.send(b"".join(b"PUB s.%s %s 100\r\n%s\r\n" % (random.randbytes(16).hex().encode(), inbox.subject.encode(), random.randbytes(100))
 			                 for _ in numbers))
 		else:
 			js.send("".join(f"PUB s.{n if kind == 'subjects' else 'a'} {inbox.subject} 20\r\n{n:020}\r\n" for n in numbers))
@@ -260,7 +259,7 @@ def publish_beside_a_backup(js, bursts, burst):
 def a_backup_that_fills_the_disk_is_ended():
 	"""The stream fits; only the messages that it has discarded during the backup do not."""
 	def burst(_):
-		js.pipeline([("s.a", os.urandom(20000)) for _ in range(25)])
+		js.pipeline([("s.a", random.randbytes(20000)) for _ in range(25)])
 
 	with server_on(32) as (js, _):
 		js.stream(max_bytes=16 * MIB)
@@ -283,10 +282,10 @@ def small_messages_go_on_beside_a_slow_backup():
 def no_backup_is_ended_for_another_program():
 	with server_on(64) as (js, folder):
 		js.stream(max_bytes=4 * MIB)
-		js.pipeline([("s.a", os.urandom(20000)) for _ in range(200)])
+		js.pipeline([("s.a", random.randbytes(20000)) for _ in range(200)])
 		js.restart()
 		inbox, _ = js.begin_backup(chunk_size=65536, window_size=65536)
-		js.pipeline([("s.a", os.urandom(20000)) for _ in range(200)])
+		js.pipeline([("s.a", random.randbytes(20000)) for _ in range(200)])
 		becomes(lambda: fill_folder(folder) and code(js.publish("s.a")), 10023)  # the journal and the reserve may give space back
 		(folder / "filler").unlink()
 		equal(js.chunks(inbox)[-1].status, "204")
@@ -461,6 +460,11 @@ def small_messages_go_on_after_their_admission_beside_a_stream_without_a_limit()
 		js.server.wait_log("removes old messages before it reaches max_bytes")
 
 
+def fill_nearly(server, folder):
+	(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - MIB * 3 // 4))
+	wait_until(lambda: "full" in str(health(server)), "the full disk")
+
+
 @contextlib.contextmanager
 def full_during_a_checkpoint():
 	"""The checkpoint hangs before it deletes a block of S, which would make room.  COPY has the memory stream M as its source."""
@@ -478,8 +482,7 @@ def full_during_a_checkpoint():
 			disk.set_faults(volatile_disk.REMOVAL_HANGS, ".blk")
 			js.store("s.a", body="x" * 100000)
 			wait_until(disk.hangs, "the checkpoint that deletes the first block")
-			(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - MIB * 3 // 4))
-			wait_until(lambda: "full" in str(health(server)), "the full disk")
+			fill_nearly(server, folder)
 			try:
 				yield js, disk
 			finally:
@@ -503,6 +506,55 @@ def a_source_on_a_full_disk_does_not_wait_for_a_hung_checkpoint():
 		equal(js.state("COPY")["messages"], 0)
 		disk.set_faults(0)
 		js.reaches("COPY", 1)
+
+
+@contextlib.contextmanager
+def member_with_a_hung_checkpoint():
+	"""That member leads S.  The last member is the meta leader."""
+	with SmallCluster(volatile=True) as c:
+		node = c.servers[0]
+		c.js.stream(max_msgs=1)
+		c.js.store("s.a", body="x" * 1000000)
+		c.agreed_state()
+		node.finish()
+		c.recover()
+		c.elect(node, "S")
+		c.elect(c.servers[2], META)
+		node.disk.set_faults(volatile_disk.REMOVAL_HANGS, ".blk")
+		try:
+			c.js.store("s.a", body="x" * 100000)
+			wait_until(node.disk.hangs, "the checkpoint that deletes the first block")
+			node.disturb()
+			yield c, node
+		finally:
+			node.disk.set_faults(0)
+
+
+@test(server=False, natsd_only=True)
+def a_full_leader_answers_the_publishes_that_wait_for_a_checkpoint():
+	with member_with_a_hung_checkpoint() as (c, node):
+		js = c.connect(node)
+		inbox = js.listen("replies")
+		fill_nearly(node, node.data)
+		js.send("PUB s.a replies 0\r\n\r\n" * 200)
+		replies = [inbox.next() for _ in range(200)]
+		wait_until(lambda: c.leader("S") is not node, "another leader")
+		refused = sum(bool(m.status) or code(m.json) == 10023 for m in replies)  # all, unless they came after the change
+		equal(js.state()["last_seq"], 2 + len(replies) - refused)
+
+
+@test(server=False, natsd_only=True)
+def a_new_mirror_whose_last_delivery_waits_answers_no_direct_get():
+	with member_with_a_hung_checkpoint() as (c, node):
+		js = c.js
+		js.stream("M", storage="memory", num_replicas=1, placement={"tags": ["n1"]}, allow_direct=True)
+		js.store("m.a", body="value")
+		with frozen(c.servers[1], "js"):
+			js.stream("COPY", mirror={"name": "M"}, mirror_direct=True, num_replicas=1, placement={"tags": ["n0"]})
+			fill_nearly(node, node.data)
+		node.wait_log('refuses message 1 of "M"')
+		for _ in range(20):
+			equal(js.attempt("$JS.API.DIRECT.GET.M", {"last_by_subj": "m.a"}).text, "value")
 
 
 @test(server=False, natsd_only=True)
@@ -531,10 +583,10 @@ def nothing_is_evicted_from_a_compressed_stream_after_the_volume_has_gained_room
 		(folder / "earlier").write_bytes(bytes(12 * MIB))
 		js.stream(max_bytes=10 * MIB, compression="s2")
 		for _ in range(8):
-			js.pipeline([("s.a", os.urandom(65536)) for _ in range(16)])
+			js.pipeline([("s.a", random.randbytes(65536)) for _ in range(16)])
 		(folder / "earlier").unlink()
 		send_small(js, 0, 6000, "long_subjects")
-		js.pipeline([("s." + os.urandom(100).hex(), b"") for _ in range(3000)])
+		js.pipeline([("s." + random.randbytes(100).hex(), b"") for _ in range(3000)])
 		js.restart()
 		with open(folder / "filler", "wb", buffering=0) as filler:
 			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1], 10023, every=0.03)
@@ -557,7 +609,7 @@ def nothing_is_evicted_by_an_old_measure_of_compressed_blocks():
 	with server_on(32) as (js, folder):
 		largest_limit(js, compression="s2")
 		leave_free(5 * MIB)
-		js.pipeline([("s.a", os.urandom(1000)) for _ in range(200)])
+		js.pipeline([("s.a", random.randbytes(1000)) for _ in range(200)])
 		becomes(lambda: real_bytes(folder, ".blk") > 200000, True)
 		(folder / "filler").unlink()
 		send_small(js, 0, 480000, "plain")
