@@ -482,20 +482,24 @@ contest_of(const struct replica *r, bool outranked)
 
 /*
  * A stream's leader with a full disk can still reply, so it steps down in stages before it stops
- * campaigning.  The stages are shorter than a publish may wait for a checkpoint, and begin after
- * that wait.  Returns whether the leader needs more time.
+ * campaigning.  The stream's consumers on this server wait for that, since their requests share its
+ * queue.  Returns whether the replica has to go on leading for now.
  */
 static bool
 step_down_if_full(struct replica *r)
 {
-	const struct js_stream *s = r->stream;
+	struct js_stream *s = r->stream;
 
-	if (r->consumer != NULL || r->log.standing.state != FITNESS_FULL || r->duty != DUTY_LEAD || !r->group.leading ||
-	    (r->group.opening.options & GROUP_OBSERVER) || r->step_down == STEP_DOWN_OFFERED)
+	if (r->duty != DUTY_LEAD || !r->group.leading || (r->group.opening.options & GROUP_OBSERVER) ||
+	    s->replica->log.standing.state != FITNESS_FULL || s->replica->step_down == STEP_DOWN_OFFERED)
 		return (false);
-	if (r->step_down == STEP_DOWN_NONE && (s->requests.parked.count == 0 || !store_shortfall_is_provisional(s->lane->store)))
-		replica_step_down(r, 0);
-	return (true);
+	if (r->consumer == NULL && !s->is_giving_way) {
+		if (r->step_down == STEP_DOWN_NONE)
+			replica_step_down(r, 0);
+		s->is_giving_way = true;
+		js_signal(s->js, WAIT_ROOM);
+	}
+	return (s->is_giving_way);
 }
 
 static void

@@ -61,6 +61,8 @@ step_down_end(struct replica *r)
 		endpoints_renew(client_endpoints(r));
 	r->withdrawal = 0;
 	r->step_down = STEP_DOWN_NONE;
+	if (r->consumer == NULL)
+		r->stream->is_giving_way = false;
 }
 
 /* Whether all requests that were sent to this leader have been taken up.  A consumer does not wait

@@ -169,6 +169,8 @@ overflow_make_room(struct js_stream *s)
 	bool gives_way, is_provisional;
 
 	s->eviction.published_at = s->js->now;
+	if (s->is_giving_way)
+		return (RESULT_OK);
 	if (store_rule(store, USE_MESSAGE) != SPACE_REFUSE)
 		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
 	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL)

@@ -534,9 +534,12 @@ def member_with_a_hung_checkpoint():
 def a_full_leader_answers_the_publishes_that_wait_for_a_checkpoint():
 	with member_with_a_hung_checkpoint() as (c, node):
 		js = c.connect(node)
-		inbox = js.listen("replies")
+		js.consumer("C")
+		c.elect(node, "S.C")
+		inbox, info = js.listen("replies"), js.listen("info")
 		fill_nearly(node, node.data)
-		js.send("PUB s.a replies 0\r\n\r\n" * 200)
+		js.send("PUB s.a replies 0\r\n\r\n" * 200 + "PUB $JS.API.CONSUMER.INFO.S.C info 0\r\n\r\n")
+		info.next()
 		replies = [inbox.next() for _ in range(200)]
 		wait_until(lambda: c.leader("S") is not node, "another leader")
 		refused = sum(bool(m.status) or code(m.json) == 10023 for m in replies)  # all, unless they came after the change
