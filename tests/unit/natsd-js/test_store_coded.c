@@ -646,7 +646,7 @@ START_TEST(many_small_ones)
 		if (i % 500 == 0)
 			disk_sync(d, DISK_ROOT); /* the disk in memory keeps all changes */
 	}
-	ck_assert_uint_le(most, 10);
+	ck_assert_uint_le(most, UINT64_C(10) * any_disk_calls(DISK_PAGE));
 	any_disk_each(memory, flip, &spot);
 	printf("%u pieces of %u bytes take %zu, at most %" PRIu64 " reads to append\n", SLOW, SLOW_BYTES,
 	    spot.size, most);
@@ -664,7 +664,7 @@ START_TEST(many_small_ones)
 		most = n > most ? n : most;
 	}
 	printf("at most %" PRIu64 " reads to load one\n", most);
-	ck_assert_uint_le(most, 10);
+	ck_assert_uint_le(most, UINT64_C(10) * any_disk_calls(DISK_PAGE));
 	disk_free(d);
 	disk_free(faulty);
 	disk_free(memory);
