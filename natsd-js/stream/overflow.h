@@ -24,7 +24,7 @@
 /*
  * overflow_make_room - call it before storing a message; frees space if the disk is full.
  * RESULT_OK: go on, though the store may still refuse the message.  Otherwise the message should
- * wait.
+ * wait.  While the stream is_giving_way, it frees nothing and returns RESULT_OK.
  */
 enum result overflow_make_room(struct js_stream *);
 
