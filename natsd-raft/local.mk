@@ -6,7 +6,7 @@ natsd_raft_libraft_a_SOURCES = \
 	natsd-raft/core/entries.c natsd-raft/core/members.c natsd-raft/core/election.c \
 	natsd-raft/core/follower.c natsd-raft/core/leader.c natsd-raft/core/lead_transfer.c \
 	natsd-raft/core/confirm_lead.c natsd-raft/core/feed.c natsd-raft/core/snapshot.c natsd-raft/core/space.c \
-	natsd-raft/core/backlog.c natsd-raft/core/blockage.c \
+	natsd-raft/core/entry_backlog.c natsd-raft/core/blockage.c \
 	natsd-raft/core/compaction.c natsd-raft/core/history.c natsd-raft/core/lineage.c natsd-raft/core/check.c \
 	natsd-raft/log/store.h natsd-raft/log/store_priv.h \
 	natsd-raft/log/store.c natsd-raft/log/spool.c natsd-raft/log/log_reserve.h natsd-raft/log/log_reserve.c natsd-raft/log/replay.c natsd-raft/log/resume.c \

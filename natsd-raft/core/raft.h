@@ -356,7 +356,7 @@ struct raft {
 		struct raft_download *download;
 	} catchup;
 
-	struct { /* entries that wait for the disk before they join the log; see backlog.c */
+	struct { /* entries that wait for the disk before they join the log; see entry_backlog.c */
 		STAILQ_HEAD(, raft_waiting) entries;
 		size_t count;
 		/* Links the groups that have entries waiting for the disk (host->backlogged). */

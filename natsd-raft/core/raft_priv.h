@@ -52,7 +52,7 @@ struct raft_arrival { /* an append on its way into the log */
 	struct str reply;
 };
 
-/* backlog.c */
+/* entry_backlog.c */
 /* Whether the append may go into the log now; if not, queue it with backlog_add(). */
 bool backlog_lets_pass(const struct raft *, const struct wire_append *);
 void backlog_add(struct raft *, const struct raft_arrival *); /* copies the arrival */

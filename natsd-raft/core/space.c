@@ -20,7 +20,7 @@
  *
  * Another program can fill the disk at any moment.  So the unsynced entries of all groups are
  * limited to a size, the *window*, that fits into the reserve; further entries wait in memory
- * (backlog.c).  An entry is refused if it would take the space that a purge's entry, a snapshot or
+ * (entry_backlog.c).  An entry is refused if it would take the space that a purge's entry, a snapshot or
  * a restart needs.
  */
 #include "config.h"
