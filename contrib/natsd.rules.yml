@@ -53,7 +53,7 @@ groups:
         labels: {severity: warning, cause: outdated_program}
         annotations:
           summary: "{{ $labels.instance }}: The running [...] is not the installed program."
-          description: "nats-server --signal upgrade replaces it, or says why not. The status page has the names."
+          description: "nats-server --signal upgrade replaces it, or says why not. With upgrade_front off, use restart-front. The status page has the names."
       - alert: NatsdOutdatedSupervisor
         expr: natsd_problems{cause="outdated_supervisor"} > 0
         for: 5m

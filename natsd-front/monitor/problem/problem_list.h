@@ -22,7 +22,7 @@
 	    "The log says why it ended or cannot start.") \
 	P(OUTDATED, "outdated_program", WARNING, "NatsdOutdatedProgram", 5, MAY_PASS, \
 	    "The running {} is not the installed program.", \
-	    "nats-server --signal upgrade replaces it, or says why not.") \
+	    "nats-server --signal upgrade replaces it, or says why not. With upgrade_front off, use restart-front.") \
 	P(OUTDATED_SUPERVISOR, "outdated_supervisor", WARNING, "NatsdOutdatedSupervisor", 5, MAY_PASS, \
 	    "The running natsd-supervisor is not the installed program.", \
 	    "Restart the server when its clients can reconnect. Until then it lacks the fixes in that program.") \
