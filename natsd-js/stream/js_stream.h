@@ -160,7 +160,7 @@ struct js_stream {
 		int64_t next_attempt_at[2];
 		int64_t published_at;	  /* monotonic time at which a message last arrived */
 	} eviction;
-	/* This server is stepping down as the stream's leader because its disk is full.  No publish
+	/* This server is stepping down as the stream's leader because its disk is full.  No new publish
 	 * waits for space meanwhile, since it would get no reply after the change of leader. */
 	bool is_giving_way;
 	int64_t ids_shed_at; /* when the log last said that a full disk shortens its duplicate window; 0: never */
