@@ -6,8 +6,9 @@ import itertools
 import os
 import subprocess
 import tempfile
+from pathlib import Path
 
-from harness import Server, add, build_dir, equal, main, server_binary, test
+from harness import Server, add, build_dir, equal, main, server_binary, test, true
 from harness.cluster import META, Cluster
 from harness.installation import install_build
 from harness.jetstream import JetStream
@@ -74,7 +75,7 @@ def a_crashed_cluster_is_upgraded_at_once():
 
 
 def a_running_cluster_is_upgraded_by_a_signal():
-	"""natsd-js and natsd-raft of two releases meet, and then run under the earlier supervisor and front."""
+	"""natsd-js and natsd-raft of two releases meet, and then run under the earlier supervisor."""
 	with tempfile.TemporaryDirectory(dir=build_dir()) as root, Cluster(binaries=[install_build(OLD, root)] * 3) as c:
 		with Workload(c) as load:
 			supervisor = install_build(server_binary(), root)
@@ -82,6 +83,8 @@ def a_running_cluster_is_upgraded_by_a_signal():
 				load.advance()
 				node.disturb()
 				subprocess.run([supervisor, "--signal", f"upgrade={node.pid}"], check=True, capture_output=True)
+				for role in ("js", "raft"):
+					true(Path(root, f"natsd-{role}/natsd-{role}").samefile(f"/proc/{node.role(role)}/exe"), f"natsd-{role} was not replaced")
 			c.change_leader()
 			load.advance()
 		load.check()
