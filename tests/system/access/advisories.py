@@ -16,6 +16,7 @@ import time
 from harness.certs import Authority
 from harness import Closed, children, equal, main, read_text, seconds, test, true
 from harness.build import SANITIZED
+from harness.cluster import frozen
 from harness.web import Web, get
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 from harness.wire_tls import TlsClient, context
@@ -379,19 +380,30 @@ def nothing_runs_in_a_browser_advisory_monitoring(server):
 
 @test(http=True, natsd_only=True)
 def slow_readers_of_pages_hold_nobody_up_advisory_monitoring(server):
-	"""Half heads, heads of a byte at a time and answers that nobody reads leave the port and the clients alone."""
+	"""Half heads, heads of a byte at a time and answers that nobody reads leave the port and the clients alone.
+
+	A new request's wait is counted in pages that are served before it.  Its time depends on the machine's load, since
+	each of those pages wakes a worker.
+	"""
 	webs = [Web(server) for _ in range(120)]
 	try:
 		for web in webs[:60]:
 			web.send("GET /varz HTTP/1.1\r\nHost: h\r\nX: ")
-		for web in webs[60:]:
-			web.send("GET /varz HTTP/1.1\r\nHost: h\r\n\r\n" * 200)
+		equal(webs[-1].get("/healthz").status, 200)  # so all are accepted, and are read before a new connection
+		with frozen(server, "front"):
+			for web in webs[60:]:
+				web.send("GET /varz HTTP/1.1\r\nHost: h\r\n\r\n" * 200)
+			webs.append(Web(server))
+			webs[-1].send("GET /varz HTTP/1.1\r\nHost: h\r\n\r\n")
+		served = webs[-1].answer().json()["http_req_stats"]["/varz"]
+		print(f"# {served} of 12,000 pages went first")
+		true(served <= 60 * 10, "more than ten pages for each slow reader went first")
 		with Client(server, QUIET) as c:
 			for _ in range(5):
 				begin = time.monotonic()
 				c.silent()
-				equal(get(server, "/healthz").status, 200)
 				true(time.monotonic() - begin < seconds(2), "held up")
+				equal(get(server, "/healthz").status, 200)
 	finally:
 		for web in webs:
 			web.socket.close()
