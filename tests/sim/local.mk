@@ -3,7 +3,7 @@ RAFT_TESTS = tests/sim/test_sim tests/sim/test_sim_space tests/unit/natsd-raft/t
 	tests/unit/natsd-raft/test_log_space tests/fuzz/replay_raft
 check_PROGRAMS += $(RAFT_TESTS)
 TESTS += $(RAFT_TESTS)
-EXTRA_DIST += tests/unit/natsd-raft/log-v1
+EXTRA_DIST += tests/unit/natsd-raft/log-v1 tests/unit/natsd-raft/log-v1-extended
 
 RAFT_SIMULATOR = tests/sim/sim.h tests/sim/script.h tests/sim/sim.c tests/sim/network.c tests/sim/oracle.c tests/sim/chaos.c
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(RAFT_SIMULATOR)

@@ -166,12 +166,21 @@ class Restored(Cluster):
 			(home / node.name).rename(node.data)
 
 
-@test(server=False, natsd_only=True)
-def format_1_opens():
-	with Restored("format1.tar.xz") as c:
+def check_recorded(sample):
+	with Restored(sample) as c:
 		equal(c.agreed_messages(), {seq: str(seq - 1) for seq in range(1, 11) if seq != 7})
 		equal(c.agreed_state("S.C"), {"delivered": 2, "pending": 1})
 		equal(seqs(c.js.fetch(1)), [3])
+
+
+@test(server=False, natsd_only=True)
+def format_1_opens():
+	check_recorded("format1.tar.xz")
+
+
+@test(server=False, natsd_only=True)
+def a_cluster_of_release_1_2_opens():
+	check_recorded("release-1.2.tar.xz")
 
 
 @test(server=False, natsd_only=True)

@@ -7,7 +7,8 @@
 #include "common/base/log.h"
 #include "tests/support/disk_faulty.h"
 #include "tests/support/disk_memory.h"
-#include "natsd-raft/log/store.h"
+#include "natsd-raft/core/raft_priv.h"
+#include "natsd-raft/log/store_priv.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
 
@@ -422,15 +423,15 @@ copy_file(void *from, const char *name, bool is_dir)
 	return (true);
 }
 
-/* The files are what write_sample() gave in that version.  They never change. */
+/* The files are what an earlier commit wrote; see FORMAT.  They never change. */
 static void
-load_sample(void)
+load_sample(const char *name)
 {
 	const char *top = getenv("srcdir");
 	char path[PATH_MAX];
 	struct disk *files;
 
-	snprintf(path, sizeof(path), "%s/tests/unit/natsd-raft/log-v1", top != NULL ? top : ".");
+	snprintf(path, sizeof(path), "%s/tests/unit/natsd-raft/%s", top != NULL ? top : ".", name);
 	files = disk_posix(open(path, O_RDONLY | O_DIRECTORY));
 	teardown();
 	disk = disk_memory(DISK_BYTES);
@@ -446,7 +447,7 @@ START_TEST(version_1_opens)
 	if (_i == 0)
 		write_sample();
 	else
-		load_sample();
+		load_sample("log-v1");
 	server_run++;
 	reopen();
 	g = found(server, "S-R3F-sample");
@@ -456,6 +457,45 @@ START_TEST(version_1_opens)
 	expect_entry(g, 3, (struct str){ filler, 6000 });
 	ck_assert_uint_eq(found(server, "memory")->term, 1);
 	ck_assert_ptr_null(raft_store_find(server.store, STR("deleted")));
+}
+END_TEST
+
+/* A history and a lineage in the list of members, the record RESUMED, and the removal of entry 3. */
+static void
+write_extensions(void)
+{
+	struct wire_members members = { .size = 1, .count = 1, .ids = { server.host->id },
+		.history = 0x8877665544, .lineage = { .count = 1, .terms = { { .index = 1, .nonce = 0x12345679 } } } };
+	struct raft *g = raft_store_create(server.store, STR("extended"), &members, false, false)->raft;
+
+	raft_start(g, (struct raft_mode){ .open = false });
+	settle();
+	store_write_mark(server.store, RECORD_RESUMED, &(uint64_t){ 0 }, 0);
+	append(g, STR("kept"));
+	raft_propose(g, &(struct wire_item){ ITEM_NORMAL, STR("removed") });
+	leader_flush(g);
+	ck_assert(g->log.last.index == 3 && g->commit == 2);
+	entries_truncate(g, 2);
+	state_write_cut(g);
+	raft_store_stop(server.store, false);
+}
+
+START_TEST(extensions_of_version_1_open)
+{
+	const struct raft *g;
+
+	if (_i == 0) {
+		write_extensions();
+		reopen();
+	} else {
+		load_sample("log-v1-extended");
+	}
+	g = found(server, "extended");
+	ck_assert(!g->doubt);
+	ck_assert_uint_eq(g->history.id, 0x8877665544);
+	ck_assert(g->lineage.count == 1 && g->lineage.terms[0].index == 1 && g->lineage.terms[0].nonce == 0x12345679);
+	ck_assert_uint_eq(g->log.last.index, 2);
+	expect_entry(g, 2, STR("kept"));
 }
 END_TEST
 
@@ -472,4 +512,5 @@ UNIT_MAIN("log",
 	tcase_add_test(tc, an_orderly_restart_wipes_only_for_another_key);
 	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
 	tcase_add_loop_test(tc, version_1_opens, 0, 2);
+	tcase_add_loop_test(tc, extensions_of_version_1_open, 0, 2);
 )
