@@ -128,6 +128,7 @@ cut_send(struct store *store)
 {
 	larges_check_syncs(store);
 	cut_set_commit(store);
+	space_cut_writes(store, true);
 	errands_send(store->checkpoint->errands);
 	store->checkpoint->sent_at = mono_now();
 	store_enter_phase(store, CHECKPOINT_WRITING);
@@ -152,6 +153,7 @@ cut_end(struct store *store, struct mono now)
 	store_enter_phase(store, CHECKPOINT_IDLE);
 	if (aside)
 		return;
+	space_cut_writes(store, false);
 	if (store_is_full(store))
 		recount_states(store);
 	checkpoint_errand(store, store_sums_renewal(store));

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/change/small.h"
@@ -131,8 +132,10 @@ cut_stream(struct stream *s, struct err *err)
 	 */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
 	    (j->state_whole && s->files->state_bytes > 0);
-	if (j->state_whole)
+	if (j->state_whole) {
 		s->files->state_live = j->state.len;
+		space_count_copy(s->store, MIN(j->state.len, s->files->state_bytes));
+	}
 	s->files->state_bytes = j->state_at + j->state.len;
 	space_count_files(s, s->files->state_bytes);
 	s->files->resync = false;

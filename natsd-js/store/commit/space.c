@@ -17,7 +17,7 @@
 #define RETRY_MS 100 /* after the reserve could not be drained or enlarged */
 
 struct totals { /* of all owners */
-	uint64_t intake, waits, most_pending, heap, block, state, streams, index_merge, index_copy;
+	uint64_t intake, waits, most_pending, heap, block, state, copies, streams, index_merge, index_copy;
 	bool awaits_cut, is_unsettled, is_in_cut;
 };
 
@@ -68,6 +68,12 @@ space_count_states(struct store *store, uint64_t largest_bytes)
 	store->commit->space.state = largest_bytes;
 }
 
+void
+space_count_copy(struct store *store, uint64_t bytes)
+{
+	store->commit->space.copies_due += bytes;
+}
+
 static struct totals
 add_up(const struct store *store)
 {
@@ -85,6 +91,7 @@ add_up(const struct store *store)
 		t.heap += x->heap;
 		t.block = MAX(t.block, block);
 		t.state = MAX(t.state, state);
+		t.copies += x->copies;
 		t.streams += x->streams;
 		t.awaits_cut |= x->freeing_cut != 0;
 	}
@@ -175,6 +182,21 @@ publish_cover(struct store *store, const struct space_gauge *g)
 	store->commit->space.cache_bytes = bytes / store->shared->count;
 }
 
+/*
+ * A file that replaces another one is in the reserve only until its checkpoint removes the old file, so it must not make consumers'
+ * requests fail.  It may not be written yet, so it never ends an exhaustion.  The copies are read both before and after the
+ * measurement, since another owner's checkpoint may begin or end meanwhile.
+ */
+static enum space_level
+level_without_copies(const struct store *store, const struct totals *before, struct space_gauge g)
+{
+	uint64_t copies = add_up(store).copies;
+
+	if (store_level(store) != LEVEL_EXHAUSTED)
+		g.reserve += MAX(before->copies, copies);
+	return (space_level(&g));
+}
+
 static void
 set_level(struct space *x, enum space_level level, struct mono now)
 {
@@ -199,7 +221,7 @@ look(struct store *store, struct totals *t, struct space_gauge *g, struct mono n
 	add_indexes(store, t);
 	track_clearing(x, t, now);
 	*g = gauge_of(store, t, free_bytes);
-	set_level(x, space_level(g), now);
+	set_level(x, level_without_copies(store, t, *g), now);
 	x->margin = g->margin;
 	x->shortfall = less(g->margin, g->free);
 	x->look_beyond = t->intake + less(g->free, g->ample) / INTAKE_SHARE;
@@ -394,6 +416,15 @@ space_cut_begins(struct store *store)
 	x->large_in_cut = space_replay_bytes(store);
 	x->is_in_cut = true;
 	shared_space(store)->met_cut = true;
+}
+
+void
+space_cut_writes(struct store *store, bool writes)
+{
+	struct space *x = &store->commit->space;
+
+	x->copies = writes ? x->copies_due : 0;
+	x->copies_due -= x->copies;
 }
 
 void

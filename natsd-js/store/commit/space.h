@@ -37,6 +37,8 @@ struct space {
 	_Atomic uint64_t heap;	  /* memory of the owner's subject tables and consumer state */
 	_Atomic uint64_t block;	  /* size of the largest block file that compaction may copy */
 	_Atomic uint64_t state;	  /* size of the largest state file */
+	uint64_t copies_due;	  /* size of the files that the next checkpoint writes in place of others */
+	_Atomic uint64_t copies;  /* the same of the checkpoint that is being written; 0 at other times */
 	_Atomic uint32_t streams;
 	_Atomic uint64_t freeing_cut; /* the checkpoint that will delete the files of the last removal; 0: it has ended */
 	_Atomic bool is_in_cut;	      /* a checkpoint was running when `waits` was set, or has begun since */
@@ -74,11 +76,14 @@ struct space {
  *	A restart copies them to new files, so they need the reserve like unwritten ones.
  * space_count_files - notes a stream's largest block and its state file, after loading and at each checkpoint.
  * space_count_states - sets the size of the largest state file, which may have shrunk.
+ * space_count_copy - the next checkpoint writes so many bytes to a new file, and then removes at least as many.
+ * space_cut_writes - a checkpoint starts to write its files (true), or has stopped, with any result (false).
  * space_refuses - true, with the reason, if the disk is too full for new messages.
  */
 bool space_turn(struct store *, struct mono now);
 bool space_awaits_cut(const struct store *); /* messages wait for this owner's next checkpoint */
 void space_cut_begins(struct store *); /* a checkpoint begins */
+void space_cut_writes(struct store *, bool writes);
 void space_cut_ended(struct store *);  /* a checkpoint has succeeded */
 void space_drained(struct store *, bool is_empty);
 void space_upkeep(void *first);
@@ -89,6 +94,7 @@ uint64_t space_replay_bytes(const struct store *);
 void space_count_message(struct store *, uint64_t bytes);
 void space_count_files(const struct stream *, uint64_t state_bytes);
 void space_count_states(struct store *, uint64_t largest_bytes);
+void space_count_copy(struct store *, uint64_t bytes);
 void space_count_heap(struct store *, uint64_t bytes);
 bool space_refuses(const struct store *, struct err *);
 

@@ -523,7 +523,13 @@ cut_erasures(const struct ids *ids, struct ids_job *j)
 int
 stream_ids_cut(struct stream *s, struct ids_job *j)
 {
-	return (s->ids != NULL && (cut_log(s, j) != 0 || cut_erasures(s->ids, j) != 0) ? -1 : 0);
+	if (s->ids == NULL)
+		return (0);
+	if (cut_log(s, j) != 0 || cut_erasures(s->ids, j) != 0)
+		return (-1);
+	if (s->ids->alone)
+		space_count_copy(s->store, MIN(j->bytes.len, ids_log_bytes(s->ids, 0)));
+	return (0);
 }
 
 int

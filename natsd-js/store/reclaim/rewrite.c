@@ -6,9 +6,11 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/change/change.h"
+#include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 
 struct moving {
@@ -56,10 +58,23 @@ move_block(struct moving *m, struct block *b, struct err *err)
 	return (0);
 }
 
+/* The size of the blocks' files, without those that a backup keeps. */
+static uint64_t
+removable_bytes(const struct stream *s, uint32_t at, uint32_t count)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t i = at; i < at + count; i++)
+		if (s->blocks->list[i]->pins == 0)
+			bytes += s->blocks->list[i]->synced;
+	return (bytes);
+}
+
 int
 blocks_rewrite(struct stream *s, uint32_t at, uint32_t count, struct err *err)
 {
 	struct moving m = { .to = block_new_unlisted(s, s->blocks->list[at]->first) };
+	uint64_t replaced = removable_bytes(s, at, count);
 	int result = 0;
 
 	if (m.to == NULL)
@@ -71,6 +86,8 @@ blocks_rewrite(struct stream *s, uint32_t at, uint32_t count, struct err *err)
 		result = err_set(err, "out of memory");
 	if (result != 0)
 		block_free(s->store, m.to);
+	else
+		space_count_copy(s->store, MIN(m.to->len, replaced));
 	return (result);
 }
 

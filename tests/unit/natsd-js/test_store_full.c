@@ -15,6 +15,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/reserve/reserve.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/space.h"
+#include "natsd-js/store/reclaim/reclaim.h"
 #include "tests/support/disk_memory.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_dir.h"
@@ -314,7 +318,111 @@ START_TEST(an_exceeded_quota_is_a_full_disk)
 }
 END_TEST
 
+/* ---- measurements while a checkpoint has both a file and its replacement ---- */
+
+enum copy { COPY_OF_BLOCK, COPY_OF_STATE, COPY_OF_IDS, COPY_KINDS };
+
+static struct {
+	struct full x;
+	const struct disk_ops *ops;
+	unsigned levels[SPACE_LEVELS]; /* how often each was measured */
+} watched;
+
+static enum space_level
+measure(struct full *x)
+{
+	x->now = mono_add_ms(x->now, SPACE_MS);
+	(void)space_turn(x->store, x->now);
+	return (store_level(x->store));
+}
+
+static int
+measure_and_sync(struct disk *disk, int handle)
+{
+	struct store *store = watched.x.store;
+
+	if (store->phase == CHECKPOINT_WRITING && reserve_status(store->below).used > 0)
+		watched.levels[measure(&watched.x)]++;
+	return (watched.ops->sync(disk, handle));
+}
+
+static void
+start_with_large_files(struct full *x, struct disk *d)
+{
+	static const char bytes[1000];
+	struct store_options o = rig_options();
+	char name[20];
+
+	o.block_bytes = 128u << 10;
+	o.journal.segment_bytes = 64u << 10;
+	*x = (struct full){ .disk = d, .now = mono_now(), .store = store_open(d, &o, NULL) };
+	x->stream = rig_make(x->store, "S");
+	stream_ids(x->stream, 3600 * NS_PER_S, 1);
+	for (unsigned i = 0; i < 2000; i++) {
+		struct store_message m = { .subject = STR("s"), .time = 1, .payload = { bytes, 100 },
+			.id = { name, (size_t)snprintf(name, sizeof(name), "%u", i) } };
+
+		settled(x, stream_append(x->stream, &m, NULL));
+		if (i % 50 == 0)
+			settled(x, stream_put(x->stream, m.id, (struct str){ bytes, sizeof(bytes) }, NULL));
+		turns(x, 1);
+	}
+	rig_checkpoint(x->store);
+	turns(x, SECOND);
+}
+
+static void
+replace_a_file(struct stream *s, enum copy copy)
+{
+	if (copy == COPY_OF_BLOCK)
+		ck_assert_int_eq(block_rewrite(s->blocks->list[0], NULL), 0);
+	else if (copy == COPY_OF_STATE)
+		stream_renew_state(s);
+	else
+		stream_ids_renew(s);
+	stream_touch(s);
+	rig_checkpoint(s->store);
+}
+
+/* Another stream's state uses the reserve up, step by step.  At no step may a copy change the level while it is written. */
+START_TEST(a_copy_does_not_exhaust_the_reserve)
+{
+	static const char value[2000];
+	struct disk *d = disk_memory(8 * CAPACITY);
+	struct disk_ops ops = *d->ops;
+	struct full *x = &watched.x;
+	enum space_level before = LEVEL_FULL;
+	struct stream *growing;
+	unsigned compared = 0;
+
+	start_with_large_files(x, d);
+	growing = rig_make(x->store, "GROWING");
+	rig_checkpoint(x->store);
+	watched.ops = d->ops;
+	ops.sync = measure_and_sync;
+	d->ops = &ops;
+	disk_memory_set_capacity(d, 8 * CAPACITY - free_bytes(d));
+	for (unsigned i = 0; before != LEVEL_EXHAUSTED; i++) {
+		ck_assert_uint_lt(i, 1000);
+		settled(x, stream_put(growing, (struct str){ (const char *)&i, sizeof(i) }, (struct str){ value, sizeof(value) }, NULL));
+		rig_checkpoint(x->store);
+		before = measure(x);
+		memset(watched.levels, 0, sizeof(watched.levels));
+		replace_a_file(x->stream, (enum copy)_i);
+		if (measure(x) != before)
+			continue;
+		ck_assert_msg(watched.levels[before == LEVEL_EXHAUSTED ? LEVEL_FULL : LEVEL_EXHAUSTED] == 0, "the level changed in step %u", i);
+		compared += watched.levels[before] > 0;
+	}
+	ck_assert_uint_gt(compared, 10);
+	d->ops = watched.ops;
+	store_abandon(x->store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_full",
+    tcase_add_loop_test(tc, a_copy_does_not_exhaust_the_reserve, 0, COPY_KINDS);
     tcase_add_test(tc, an_exceeded_quota_is_a_full_disk);
     tcase_add_test(tc, a_journal_of_two_segments_is_exhausted);
     tcase_add_test(tc, removals_and_state_go_on_faults_49);
