@@ -282,13 +282,22 @@ learn_absence(struct message *m, const struct reading *r, const char *who)
 				gone_by(x, r->answered_at, "the visible effect of request #", remover->request);
 }
 
+static bool
+may_be_erased_in_transfer(const struct reading *backup, const struct message *m)
+{
+	for (const struct removal *r = m->history->removals; r != NULL && backup->transfer_end != 0; r = r->next)
+		if (r->erases && removable_by(r, m) <= backup->transfer_end)
+			return (true);
+	return (false);
+}
+
 static void
 check_missing(struct history *h, const struct reading *r, const char *who)
 {
 	const struct message *lost = NULL;
 
 	EACH_MESSAGE(m, h) {
-		if (!is_missing(r, m))
+		if (!is_missing(r, m) || may_be_erased_in_transfer(r, m))
 			continue;
 		if (r->is_last ? !may_have_lost_its_end(r, m) : MIN(m->removable_at, m->replaceable_at) > r->answered_at) {
 			lost = m;

@@ -108,6 +108,7 @@ struct reading {
 	bool is_last;	       /* the range reaches the end of that key */
 	bool may_be_stale;     /* it shows some earlier state */
 	uint64_t stored_up_to; /* that state has had all sequences up to this one */
+	int64_t transfer_end;  /* of a backup, which leaves out what is erased until then; 0 for other readings */
 	int64_t sent_at, answered_at;
 };
 

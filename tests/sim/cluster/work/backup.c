@@ -17,7 +17,7 @@
 struct backup {
 	struct stream *of;
 	const struct request *request; /* its first reply has the configuration and the state */
-	int64_t answered_at;
+	int64_t answered_at, ended_at;
 	struct buf archive;
 };
 
@@ -51,6 +51,7 @@ take_backup(struct client *c, struct backup *b)
 		if (r->packet->reply.n > 0)
 			client_tell(c, b->of->name, r->packet->reply.p, "");
 	}
+	b->ended_at = now();
 	return (r != NULL && (r->status == 0 || r->status == STATUS_END_OF_BATCH));
 }
 
@@ -75,7 +76,7 @@ restore(struct client *c, const struct backup *b)
 static void
 compare(struct client *c, const struct backup *b, struct stream *restored)
 {
-	struct reading gap = { .request = b->request->number, .rule = RULE_BACKUP, .key = ANY_KEY,
+	struct reading gap = { .request = b->request->number, .rule = RULE_BACKUP, .key = ANY_KEY, .transfer_end = b->ended_at,
 		.stored_up_to = reply_number(b->request->first, "state.last_seq"), .sent_at = b->request->sent_at,
 		.may_be_stale = planned(FEATURE_TTL) || b->of->kind == QUEUE ||
 		    (cluster.servers > 1 && is_troubled(b->of->history.scope, ALL_SERVERS, LOSES_REPLIES, b->request->sent_at, b->answered_at)) };
