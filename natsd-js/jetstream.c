@@ -183,8 +183,8 @@ jetstream_close(struct jetstream *js, bool shutdown)
 		NAME_LIST_FOREACH(a, &js->accounts)
 			NAME_LIST_FOREACH(s, &a->streams)
 				consumers_shut_down(s);
-	/* Unloading forgets the state for which a full disk has no room, so the output that depends on it must not leave. */
-	if (files != NULL && lane_lacks_space_for(files, USE_REQUEST))
+	/* Unloading forgets the state that a full disk or a failing journal refuses, so the output that depends on it must not leave. */
+	if (files != NULL && (lane_lacks_space_for(files, USE_REQUEST) || store_failure(files->store) != NULL))
 		STEPS_UNIT(is_flushed = lane_flush_all(files));
 	if (js->cluster != NULL)
 		cluster_stop(js->cluster);
