@@ -182,7 +182,7 @@ take_each_byte(void *unused)
 		machine_of(servers)->free_bytes = 0;
 }
 
-/* Each update of the consumer is a large record. */
+/* Each consumer is a large record that stays. */
 static void
 fill_journal(void)
 {
@@ -190,8 +190,8 @@ fill_journal(void)
 	unsigned count = 0;
 
 	do
-		rq = send_as(drill.user, "$JS.API.CONSUMER.CREATE.X.C", "", text_of("{'stream_name':'X','config':{'durable_name':'C',"
-		    "'metadata':{'a':'%0*u'}}}", 60000, count));
+		rq = send_as(drill.user, text_of("$JS.API.CONSUMER.CREATE.X.C%u", count), "",
+		    text_of("{'stream_name':'X','config':{'durable_name':'C%u','metadata':{'a':'%0*u'}}}", count, 60000, count));
 	while (succeeded(request_next(rq, PATIENCE_NS)) && ++count < 1000);
 	confirm(count < 1000, "the journal fills up");
 }
