@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <assert.h>
+
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/failover.h"
@@ -107,6 +109,7 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 	struct api_failure why;
 
 	rq->lane = rq->js->lanes[STORAGE_MEMORY];
+	assert(!rq->lane->forked);
 	rq->result = RESULT_OK;
 	api_fail(&why, error, text, NULL);
 	if (rq->endpoint == NULL)
@@ -171,8 +174,9 @@ admit(struct request *rq)
 
 	rq->lane = lane_for(rq);
 	rq->refusal = refusal_of(rq);
+	/* All refusals use the first owner's memory lane, so a fork leaves them to the hub's thread. */
 	if (rq->poisoned || rq->refusal != NULL)
-		return (lane_room(js_memory_lane(rq->js), 0));
+		return (rq->lane->forked ? RESULT_AGAIN : lane_room(js_memory_lane(rq->js), 0));
 	if (s != NULL && !hold_is_own(rq)) {
 		if (is_busy_for(rq))
 			return (WAIT_STREAM);
