@@ -466,6 +466,28 @@ space_allows(const struct store *store, uint64_t bytes, bool frees)
 	return (frees && room + reserve_status(store->below).free >= need + less(add_up(store).waits, store->commit->space.waits));
 }
 
+uint64_t
+space_other_copies(const struct store *store)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < store->shared->count; i++) {
+		const struct space *x = &store->shared->owners[i]->commit->space;
+
+		if (i != store->number)
+			bytes += x->copies_due + x->copies;
+	}
+	return (bytes);
+}
+
+bool
+space_allows_compaction(const struct store *store, uint64_t bytes)
+{
+	uint64_t others = space_other_copies(store);
+
+	return (space_allows(store, bytes + others, others == 0));
+}
+
 bool
 space_takes_large(const struct store *store, uint64_t bytes, bool promised, struct err *err)
 {

@@ -37,8 +37,8 @@ struct space {
 	_Atomic uint64_t heap;	  /* memory of the owner's subject tables and consumer state */
 	_Atomic uint64_t block;	  /* size of the largest block file that compaction may copy */
 	_Atomic uint64_t state;	  /* size of the largest state file */
-	uint64_t copies_due;	  /* size of the files that the next checkpoint writes in place of others */
-	_Atomic uint64_t copies;  /* the same of the checkpoint that is being written; 0 at other times */
+	_Atomic uint64_t copies_due; /* size of the files that the next checkpoint writes in place of others */
+	_Atomic uint64_t copies;     /* the same of the checkpoint that is being written; 0 at other times */
 	_Atomic uint32_t streams;
 	_Atomic uint64_t freeing_cut; /* the checkpoint that will delete the files of the last removal; 0: it has ended */
 	_Atomic bool is_in_cut;	      /* a checkpoint was running when `waits` was set, or has begun since */
@@ -70,6 +70,9 @@ struct space {
  * space_upkeep - resizes the reserve.  The journal's thread calls it with the first owner, so that it waits for no checkpoint.
  * space_allows - whether a copy of so many bytes fits beside the unwritten changes.  `frees`: the copy replaces a larger file,
  *	and may use the reserve.
+ * space_allows_compaction - likewise for a compacted block.  The reserve is sized for one such copy, so while another owner copies, this
+ *	one must fit into the free space beside that.
+ * space_other_copies - the size of the copies that the other owners' checkpoints are writing or about to write.
  * space_takes_large - whether a large message fits into its block file.  Otherwise it would go to the journal, and fill that too.
  * space_cache_bytes - the most bytes of this owner's changes that may await a checkpoint.
  * space_replay_bytes - the size of the messages that went straight to their blocks, and that no finished checkpoint includes.
@@ -88,6 +91,8 @@ void space_cut_ended(struct store *);  /* a checkpoint has succeeded */
 void space_drained(struct store *, bool is_empty);
 void space_upkeep(void *first);
 bool space_allows(const struct store *, uint64_t bytes, bool frees);
+bool space_allows_compaction(const struct store *, uint64_t bytes);
+uint64_t space_other_copies(const struct store *);
 bool space_takes_large(const struct store *, uint64_t bytes, bool promised, struct err *);
 uint64_t space_cache_bytes(const struct store *);
 uint64_t space_replay_bytes(const struct store *);

@@ -168,7 +168,7 @@ afford(struct store *store, uint64_t bytes)
 
 	if (bytes == 0)
 		return (true);
-	if (pass->budget == 0 || !space_allows(store, bytes, true))
+	if (pass->budget == 0 || !space_allows_compaction(store, bytes))
 		return (false);
 	pass->budget -= bytes < pass->budget ? bytes : pass->budget;
 	return (true);
@@ -312,6 +312,9 @@ void
 compaction_tend(struct store *store, struct mono now)
 {
 	if (store_level(store) < LEVEL_TIGHT || checkpoint_runs(store) || mono_diff_ns(now, store->reclaim->tight_at) < 0)
+		return;
+	/* The owners take turns: one that has to wait for another's copy stays due. */
+	if (space_other_copies(store) > 0 && !space_allows_compaction(store, store->options.block_bytes))
 		return;
 	store->reclaim->tight_at = mono_add_ms(now, TIGHT_MS);
 	STEPS_UNIT(request_pass(store));

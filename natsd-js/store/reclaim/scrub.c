@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 
 #define STEP_NS (100 * NS_PER_MS)
@@ -81,11 +82,11 @@ care_for(struct stream *s, uint32_t at, uint64_t from, bool in_turn)
 	uint64_t bytes, len = b->len;
 	uint32_t count = compaction_run(s, at, &bytes);
 
-	if (count > 0 && blocks_rewrite(s, at, count, NULL) == 0) {
+	if (count > 0 && space_allows_compaction(s->store, bytes) && blocks_rewrite(s, at, count, NULL) == 0) {
 		stream_touch(s);
 		return (bytes);
 	}
-	if (is_sparse(b) && block_rewrite(b, NULL) == 0) {
+	if (is_sparse(b) && space_allows_compaction(s->store, block_compacted_bytes(b)) && block_rewrite(b, NULL) == 0) {
 		stream_touch(s);
 		return (len);
 	}

@@ -8,13 +8,13 @@ import shutil
 import time
 from pathlib import Path
 
-from harness import add, becomes, contention, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import Server, add, becomes, contention, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen, is_unserved
 from harness.deaths import ANY_NUMBER, DISK_FAULT
 from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
 from harness.operate import reload
-from harness.storage import crash, create, file_server, store_of
+from harness.storage import crash, create, file_server, settings, store_of
 from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
 from harness.web import health, raftz
 from harness.wire import HEADERS, Client
@@ -229,6 +229,50 @@ def a_work_queue_is_drained_while_another_program_takes_every_byte():
 					fill(server)
 				equal(js.request(js.fetch()[0].reply, b"+ACK").header, b"")
 			equal(js.state()["messages"], 0)
+
+
+@contextlib.contextmanager
+def on_eight_threads(mebibytes):
+	config = settings("max_file_store: 10G") + "\nnatsd { js_threads: 8, js_parallel_work: 0 }"
+	with Server(config, workers=1, start=False) as server, volume(store_of(server).parent, mebibytes):
+		server.start()
+		with JetStream(server) as js:
+			yield server, js
+
+
+@test(server=False, natsd_only=True)
+def eight_threads_share_the_reserve_for_compaction():
+	"""The first blocks of all queues become due together, and the reserve cannot hold all their copies."""
+	names = [f"Q{n}" for n in range(8)]
+	with on_eight_threads(320) as (server, js):
+		for name in names:
+			create(js, name, retention="workqueue")
+			js.consumer(stream=name, ack_wait=3600 * SECOND)
+			js.pipeline([(name + ".a", bytes(8000))] * 400)
+		wait_until(lambda: real_bytes(store_of(server), ".blk") >= 8 * 400 * 8000, "the blocks to be written")
+		for left in range(360, 200, -40):
+			fill(server)
+			messages = [m for name in names for m in js.fetch(40, stream=name)]
+			for m in messages:
+				js.post(m.reply, "+ACK", reply=js.replies.subject)
+			equal({m.header for m in js.replies.take(len(messages))}, {b""})
+			wait_until(lambda left=left: fill(server) and real_bytes(store_of(server), ".blk") < 8 * (left + 30) * 8100, "compaction")
+		equal([line for line in server.settled_log().splitlines() if "no space left" in line], [])
+
+
+@test(server=False, natsd_only=True)
+def eight_threads_refuse_pulls():
+	names = [f"Q{n}" for n in range(8)]
+	with on_eight_threads(32) as (server, js):
+		for name in names:
+			create(js, name)
+			js.consumer(stream=name)
+		js.stream()
+		hoard(js)
+		use_up_reserve(server, js)
+		inbox = js.listen()
+		js.send("".join(f'PUB $JS.API.CONSUMER.MSG.NEXT.{name}.C {inbox.subject} 16\r\n{{"no_wait":true}}\r\n' for name in names) * 500)
+		true({m.status for m in inbox.take(8 * 500)} <= {"503", "404"}, "a pull has another reply")
 
 
 @test(server=False, natsd_only=True)
