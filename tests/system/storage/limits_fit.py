@@ -74,8 +74,8 @@ class Stream:
 		state, taken = js.state(self.name), size(own, "*.blk")
 		least, most = (state["bytes"] + overhead * state["messages"] for overhead in MESSAGE_OVERHEADS)
 		needed = self.limit if least > self.limit else most * 17 // 16
-		merge = size(store, "index/*.run")  # a merge copies these files, and may have ended since
-		return size(store, "index/*") + merge + size(store, "streams/*/*.blk") - max(0, taken - needed)
+		merge = size(store, "index*/*.run")  # a merge copies these files, and may have ended since
+		return size(store, "index*/*") + merge + size(store, "streams/*/*.blk") - max(0, taken - needed)
 
 
 def refusals(js, frames):
