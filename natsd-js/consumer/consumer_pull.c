@@ -181,10 +181,12 @@ awaits_commit(struct js_consumer *c, struct pull *p)
 static void
 end_no_wait(struct js_consumer *c, struct pull *p)
 {
-	if (awaits_commit(c, p))
-		consumer_resume(c, WAIT_PEER);
-	else
+	if (!awaits_commit(c, p)) {
 		end(p, "404 No Messages", false);
+		return;
+	}
+	consumer_resume(c, WAIT_PEER);
+	consumer_due(c, p->expires);
 }
 
 void
