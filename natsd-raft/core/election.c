@@ -145,6 +145,16 @@ has_won_pre_vote(struct raft *g)
 	return (now >= g->election.founding_at);
 }
 
+/* Whether we are waiting to win a pre-vote that each of these members has granted. */
+bool
+election_is_supported_by(const struct raft *g, const struct wire_members *m)
+{
+	FOR_PEERS(p, g)
+		if (wire_members_has(m, p->id) && voted(g, p, CHANNEL_PRE_VOTE) == SUPPORT_NONE)
+			return (false);
+	return (g->election.token != 0);
+}
+
 static void
 note_log_elsewhere(struct raft *g)
 {

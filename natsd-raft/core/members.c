@@ -360,7 +360,9 @@ raft_evict(struct raft *g, const struct wire_members *gone, bool heir)
 	wire_members_remove(&m, g->host->id);
 	for (uint32_t i = 0; i < gone->count; i++)
 		wire_members_remove(&m, gone->ids[i]);
-	if (m.count >= majority_of(g->size))
+	/* Members in doubt count only if all members agree, which those in `gone` never will.  If all
+	 * the others support us in vain, the group needs the eviction, and none has a better log. */
+	if (m.count >= majority_of(g->size) && !election_is_supported_by(g, &m))
 		return ("raft: remaining peers could still reach quorum");
 	if (g->self->member && m.count + 1 == g->members)
 		return ("raft: peer not found");

@@ -169,6 +169,7 @@ void election_soon(struct raft *);
 void election_timeout(struct raft *);
 void election_start(struct raft *); /* starts an election without a pre-vote */
 void election_count(struct raft *);
+bool election_is_supported_by(const struct raft *, const struct wire_members *);
 void election_ballot(struct raft *, const struct raft_message *);
 void election_vote(struct raft *, const struct raft_message *);
 void election_pre_vote(struct raft *, uint64_t token, const struct raft_message *);

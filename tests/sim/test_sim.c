@@ -449,6 +449,83 @@ START_TEST(the_last_survivor_can_be_rescued)
 }
 END_TEST
 
+/* Stops the leader and more servers for good, `removed` in all, and takes the logs of `emptied` others. */
+static struct wire_members
+lose_members(unsigned removed, unsigned emptied)
+{
+	struct wire_members gone = { 0 };
+
+	for (unsigned i = 0; i < removed + emptied; i++) {
+		struct sim_server *s = &sim->servers[(leader->number + i) % sim->count];
+
+		sim_crash(s);
+		if (i < removed)
+			wire_members_add(&gone, s->id);
+		else if (!sim->in_memory)
+			sim_wipe(s);
+		if (i >= removed)
+			sim_start(s);
+	}
+	return (gone);
+}
+
+/* Asks each running server for the eviction during 10 s, as natsd-js does.  Returns how often it was granted. */
+static unsigned
+keep_evicting(const struct wire_members *gone)
+{
+	unsigned granted = 0;
+
+	for (unsigned round = 0; round < 50; round++) {
+		FOR_SERVERS(s, sim)
+			granted += s->raft != NULL && raft_evict(sim_enter(s), gone, false) == NULL;
+		sim_run(sim, 200);
+	}
+	return (granted);
+}
+
+static void
+start_for_eviction(int seed, unsigned count)
+{
+	finish();
+	sim = sim_new((uint64_t)seed, count);
+	sim->in_memory = seed % 2 == 0;
+	sim->quorum_varies = true;
+	start_all();
+	commit_one();
+}
+
+START_TEST(one_log_suffices_once_the_lost_members_are_evicted)
+{
+	for (unsigned count = 3; count <= SIM_SERVERS; count++)
+		for (unsigned removed = 1; removed < count; removed++)
+			for (unsigned emptied = 0; removed + emptied < count; emptied++) {
+				struct wire_members gone;
+
+				start_for_eviction(_i, count);
+				gone = lose_members(removed, emptied);
+				(void)keep_evicting(&gone);
+				ck_assert_msg(sim_leader(sim) != NULL, "%u members, %u removed, %u emptied", count, removed, emptied);
+				find_roles();
+				commit_one();
+			}
+}
+END_TEST
+
+START_TEST(an_eviction_waits_for_a_member_that_may_have_a_better_log)
+{
+	struct wire_members gone;
+
+	start_for_eviction(_i, 5);
+	gone = lose_members(1, 2);
+	network_isolate(&sim->servers[(leader->number + 3) % 5]);
+	ck_assert_uint_eq(keep_evicting(&gone), 0);
+	network_heal(sim);
+	ck_assert_uint_gt(keep_evicting(&gone), 0);
+	find_roles();
+	commit_one();
+}
+END_TEST
+
 UNIT_MAIN("sim",
 	tcase_add_checked_fixture(tc, NULL, finish);
 	SCRIPT(an_idle_group_sends_nothing);
@@ -474,6 +551,8 @@ UNIT_MAIN("sim",
 	SCRIPT(a_learner_applies_and_is_added);
 	SCRIPT(an_empty_server_is_added_beside_a_dead_member);
 	SCRIPT(the_last_survivor_can_be_rescued);
+	SCRIPT(one_log_suffices_once_the_lost_members_are_evicted);
+	SCRIPT(an_eviction_waits_for_a_member_that_may_have_a_better_log);
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");
 	tcase_set_timeout(tc, UNIT_SECONDS);
