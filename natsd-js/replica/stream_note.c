@@ -281,17 +281,21 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 			return (WAIT_ROOM);
 		if (config.n > 0 && !apply_config(r, config))
 			return (RESULT_ERROR);
+		/* From now on the stream's log decides the configuration.  Record that before any wait,
+		 * during which the assignment's configuration would otherwise replace this one. */
+		if (config.n > 0) {
+			r->log.noted_term = term;
+			r->log.configured = pick_u64(note, "meta_index");
+		}
 		if (js_stream_is_busy(s))
 			return (WAIT_STREAM);
-		if (config.n > 0)
-			r->log.configured = pick_u64(note, "meta_index");
 		if (!own)
 			annex_apply(s, pick(note, "annex"));
 		if (time > 0 && time <= INT64_MAX && (result = markers_expire_at(s, (int64_t)time)) != RESULT_OK)
 			return (result);
-	}
-	if (config.n > 0)
+	} else if (config.n > 0) {
 		r->log.noted_term = term;
+	}
 	if (pick_bool(note, "mirrored"))
 		set_mirrored(r);
 	receipts_forget(r, pick_str(note, "forget", &memory));

@@ -75,6 +75,22 @@ def a_copy_that_has_caught_up_has_the_same_messages_and_ids(c):
 
 
 @case(natsd_only=True)
+def a_new_copy_catches_up_from_a_snapshot_with_an_older_configuration(c):
+	"""Each change of the limit takes several turns, since it visits all subjects."""
+	js, (leader, _, wiped) = c.js, c.servers
+	js.stream(max_msgs_per_subject=2)
+	c.elect(leader, META, "S")
+	js.fill(20000, "s.{}")
+	c.compact("S")
+	wiped.finish()
+	wiped.wipe()
+	js.stream(verb="UPDATE", max_msgs_per_subject=3)
+	js.store("s.key", "s.key", "s.key")
+	c.recover()
+	has(c.agreed_state(), messages=20003)
+
+
+@case(natsd_only=True)
 def a_leader_that_has_missed_a_consumer_removes_nothing(c):
 	between, meta_leader, ignorant = c.servers
 	js = c.connect(between)
