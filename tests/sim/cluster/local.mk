@@ -46,7 +46,7 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/work/limits.c tests/sim/cluster/work/stranded.c tests/sim/cluster/work/healing.c \
 	tests/sim/cluster/work/replicas.c tests/sim/cluster/work/outages.c tests/sim/cluster/work/disks.c \
 	tests/sim/cluster/work/members.c tests/sim/cluster/work/amnesia.c \
-	tests/sim/cluster/work/outgrow.c tests/sim/cluster/work/sides.c \
+	tests/sim/cluster/work/outgrow.c tests/sim/cluster/work/orphans.c tests/sim/cluster/work/sides.c \
 	tests/sim/cluster/work/work.h tests/sim/cluster/work/audit.c tests/sim/cluster/work/clients.c \
 	tests/sim/cluster/work/consume.c tests/sim/cluster/work/leftovers.c \
 	tests/sim/cluster/work/publish.c tests/sim/cluster/work/read.c \

@@ -112,7 +112,7 @@ build_world(const char *programs, const char *folder)
 	    front_interest_changed);
 	cluster_begin(&(struct cluster_setup){ .seed = plan.seed, .servers = (unsigned)plan.servers,
 	    .programs = programs, .folder = folder, .lockstep_fd = shared, .configure = configure,
-	    .has_warned = judge_log, .has_copy = streams_note_copy,
+	    .has_warned = orphans_take_warning, .has_copy = streams_note_copy,
 	    .must_rest = planned(FEATURE_REST),
 	    .volume_bytes = size_of("volume", 256 * MIB, GIB, 16 * GIB),
 	    .sync_ns = speed_of("disk", 50 * NS_PER_US, 8 * MS) });

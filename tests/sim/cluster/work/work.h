@@ -418,6 +418,11 @@ void client_operate(struct client *, struct stream *, unsigned count);
 /* clients_strand - on a server that is cut off until then.  hears_nothing: it is so in both directions. */
 void clients_strand(struct server *, int64_t until, bool hears_nothing, struct dice *);
 
+/* ---- orphans.c ---- */
+
+/* orphans_take_warning - judges a line of a program's log, and deletes an orphan that natsd is right to keep. */
+void orphans_take_warning(const struct program *, struct str line);
+
 /* ---- healing.c ---- */
 
 void healing_begin(void);
