@@ -100,6 +100,10 @@ refetch_tend(struct replica *r)
 
 	if (sync_is_cutting(r->log.stage))
 		continue_cut(r);
+	else if (x->differs_from != 0 && js_stream_is_busy(r->stream))
+		replica_resume(r, WAIT_STREAM);
+	else if (x->differs_from != 0)
+		refetch_begin(r, x->differs_from);
 	else if (x->from != 0 && x->verified >= x->end && x->term == r->group.status.term && may_cut(r) &&
 	    stream_lost_after(r->stream->stored, x->from - 1) == x->from)
 		refetch_begin(r, x->from);

@@ -408,6 +408,8 @@ replica_lose_log(struct group *g)
 		/* Forget the term in which a leader last logged the stream's configuration, since
 		 * the new log may reuse term numbers. */
 		r->log.noted_term = 0;
+		/* Compare the copy with the next leader's soon, since their logs may differ. */
+		copy_audit_free(r);
 		if (sync_is_fetching(r->log.stage))
 			replica_sync(r, SYNC_REOPENED);
 	} else {

@@ -91,6 +91,7 @@ enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP
 /* A damaged copy of a stream is repaired by deleting messages and fetching them from the leader
  * again.  This is the state of the prior check that the leader can read all those messages. */
 struct refetch {
+	uint64_t differs_from; /* a copy in memory contradicts its log from this sequence on; 0: no */
 	struct call call;
 	/* The leader of Raft term `term` has reported that it holds the messages from sequence
 	 * `from` on, which this copy needs for its repair.  `from` is 0 if no leader has. */
@@ -127,6 +128,8 @@ struct stream_log {
 	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
 	uint64_t replay_next;
 
+	/* This server has followed a serving leader, and has not lost the stream's Raft log since. */
+	bool has_kept_log;
 	enum tenure tenure;
 	/* was_loaded: the replica was read from the store, not created by this process.
 	 * had_lost_meta_log: its stored record says that the meta log that assigned it was lost. */
@@ -649,11 +652,16 @@ void consumer_sets_tend(struct replica *, bool repeat);
 
 /* ---- log_revival.c ---- */
 
-/* log_revival_advance - recovers a memory stream whose members have all lost its log.  An elected
- * replica serves only after RESULT_OK. */
+/* log_revival_advance - recovers a memory stream of whose members a majority has lost its log.  An
+ * elected replica serves only after RESULT_OK. */
 enum result log_revival_advance(struct replica *);
+/* log_revival_track - called after each change of the stream's group.
+ * log_revival_may_have_lost_log - whether this member of a memory stream may have lost entries that
+ *	no leader has accounted for yet. */
+void log_revival_track(struct replica *stream);
+bool log_revival_may_have_lost_log(const struct replica *stream);
 /* log_revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
- * unless the stream has lost its log. */
+ * unless the stream is in memory. */
 uint64_t log_revival_last_used(const struct replica *stream);
 
 /* ---- roll_call.c ---- */
@@ -670,10 +678,11 @@ struct roll_call {
 	/* The highest values in the replies: the stream's last sequence, its log's applied index,
 	 * and the meta log index of the last change to the stream or its consumers. */
 	uint64_t last_seq, applied, assigned;
-	/* The highest stream sequence that was stored, or passed by a consumer, on any peer that
-	 * replied that it has lost its Raft log; 0 if none. */
+	struct peers lost_log; /* the peers that may have lost the Raft log of a memory stream */
+	/* The highest sequence of a memory stream that any peer has stored, or that one of its
+	 * consumers has passed; 0 if none. */
 	uint64_t used;
-	/* Among the peers that have lost the log and can lead, the one with the highest last
+	/* Among the peers that can lead a memory stream, the one with the highest last
 	 * sequence, and that sequence. */
 	uint64_t fullest, fullest_seq;
 	struct call question;

@@ -82,9 +82,24 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
-/* Takes the copy out of service, keeping its data, if a message replayed from the log is not the
- * one stored under `seq`.  Checked only under a natsd leader: `seq` is computed by subtracting the
- * logged messages that were rejected, which a nats-server may count differently. */
+/* Handles a copy whose messages from `seq` on are not its leader's.  One in files is taken out of
+ * service and kept.  One in memory, which no tool could read, is fetched again. */
+static enum result
+leave_other_history(struct replica *r, uint64_t seq, const char *why)
+{
+	if (replica_may_set_aside(r)) {
+		replica_set_aside(r, why);
+		return (RESULT_ERROR);
+	}
+	if (r->log.refetch.differs_from == 0)
+		r->log.refetch.differs_from = seq;
+	replica_due(r, r->stream->js->now);
+	return (RESULT_OK);
+}
+
+/* Checks that a message replayed from the log is the one stored under `seq`.  That is done only
+ * under a natsd leader: `seq` is computed by subtracting the logged messages that were rejected,
+ * which a nats-server may count differently. */
 static enum result
 check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
 {
@@ -92,15 +107,14 @@ check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
 	enum result result;
 	struct err err;
 
-	if (r->log.replay_next == 0 || !note_orders_config(r) || !replica_may_set_aside(r))
+	if (r->log.replay_next == 0 || !note_orders_config(r))
 		return (RESULT_OK);
 	if ((result = STORE_TRY(stream_load(r->stream->stored, seq, &stored, &err))) != RESULT_OK)
 		return (is_unfinished(result) ? result : RESULT_OK);
 	if (stored.time == m->time)
 		return (RESULT_OK);
 	(void)err_set(&err, "the two have different messages under sequence %" PRIu64, seq);
-	replica_set_aside(r, err.text);
-	return (RESULT_ERROR);
+	return (leave_other_history(r, seq, err.text));
 }
 
 static enum result
@@ -430,12 +444,12 @@ check_history(struct replica *r)
 {
 	const struct group *g = &r->group;
 
-	if (!replica_may_set_aside(r))
+	if (r->stream->offline != NULL || !replica_is_assigned(r))
 		return;
-	if ((g->status.state & GROUP_DIVERGED) && g->applied.index >= g->status.commit)
+	if ((g->status.state & GROUP_DIVERGED) && g->applied.index >= g->status.commit && replica_may_set_aside(r))
 		replica_set_aside(r, "the leader's log lacks entries that are committed here");
 	else if (exceeds_log(r))
-		replica_set_aside(r, "it holds messages that the leader's log has not given out");
+		(void)leave_other_history(r, r->log.replay_next, "it holds messages that the leader's log has not given out");
 }
 
 static void
@@ -444,6 +458,7 @@ changed(struct group *g)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	check_history(r);
+	log_revival_track(r);
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
 	/* If this copy is catching up, continue to fetch the leader's deduplication ids and deleted
@@ -537,6 +552,7 @@ stream_log_free(struct replica *r)
 	catchup_stop_sending(r);
 	reconcile_free(r);
 	copy_audit_free(r);
+	r->log.refetch.differs_from = 0;
 	call_cancel(&r->log.standing.poll);
 	call_cancel(&r->log.refetch.call);
 	call_cancel(&r->log.successor.call);

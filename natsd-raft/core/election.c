@@ -88,7 +88,7 @@ log_can_win(const struct raft *g)
 bool
 raft_log_is_expendable(const struct raft *g)
 {
-	return (g->history.abandoned || (g->mode.in_memory && g->log.last.index > 0 && !log_can_win(g)));
+	return (g->history.abandoned || (g->mode.in_memory && g->log.last.index > 0 && (g->diverged || !log_can_win(g))));
 }
 
 static bool

@@ -481,7 +481,8 @@ void raft_assign(struct raft *, const struct wire_members *);
  * raft_log_is_expendable - whether this server may discard its log of the group.  It may if the log
  * is kept only in memory and the server cannot be elected with it, or if the server is leaving this
  * meta group for a separately founded one.  It then votes even for a candidate with an empty log,
- * and sets `diverged`, which makes natsd-js create the group anew.
+ * and sets `diverged`, which makes natsd-js create the group anew.  A log in memory that contradicts
+ * a leader's is discarded too.
  */
 bool raft_log_is_expendable(const struct raft *);
 

@@ -90,6 +90,42 @@ def a_new_copy_catches_up_from_a_snapshot_with_an_older_configuration(c):
 	has(c.agreed_state(), messages=20003)
 
 
+def leave_an_older_log(c):
+	"""Returns the only server that has a memory stream's second message.  It has lost its log, and another has one without that."""
+	laggard, fullest, leader = c.servers
+	js = c.connect(leader)
+	js.stream(storage="memory")
+	js.store("s.a", body="early")
+	c.elect(leader, META, "S")
+	c.agreed_state()
+	c.split([laggard])
+	js.store("s.a", body="missed")
+	becomes(lambda: fullest.copy_of()["last_seq"], 2)
+	leader.crash()
+	fullest.kill_role("raft")
+	return fullest
+
+
+@case(natsd_only=True)
+def a_memory_stream_goes_on_with_its_fullest_copy_although_an_older_log_is_left(c):
+	leave_an_older_log(c)
+	c.recover()
+	c.js.store("s.a", body="late")
+	equal(c.agreed_messages(), {1: "early", 2: "missed", 3: "late"})
+
+
+@case(natsd_only=True)
+def a_fuller_copy_in_memory_that_the_new_leader_has_not_heard_of_is_fetched_again(c):
+	fullest = leave_an_older_log(c)
+	config = fullest.text
+	reload(fullest, config.replace("pool_size: 1", 'pool_size: 1, permissions { import { deny: "$JSC.SI.A.S" } }'))
+	c.recover()
+	fullest.wait_log("is fetched again from sequence 2")
+	reload(fullest, config)
+	c.js.store("s.a", body="late")
+	equal(c.agreed_messages(), {1: "early", 2: "late"})
+
+
 @case(natsd_only=True)
 def a_leader_that_has_missed_a_consumer_removes_nothing(c):
 	between, meta_leader, ignorant = c.servers

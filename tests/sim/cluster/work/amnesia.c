@@ -12,7 +12,9 @@
 
 #define ROUNDS 6u
 
+static struct stream stream = { .name = "AMNESIA", .account = FIRST_CLIENT_ACCOUNT, .has_consumer = true, .replicas = 1 };
 static unsigned published;
+static bool was_cut_off[SERVERS_MAX], has_lost_memory;
 
 static const char *
 config_of(const struct stream *s)
@@ -95,9 +97,36 @@ crash_some(struct dice *dice, bool only_raft)
 	}
 	for (struct server *x = servers; x < servers + cluster.servers; x++)
 		if (!x->up) {
+			has_lost_memory = true;
 			fiber_sleep(dice_scale(dice, 10 * MS, 3 * SECONDS));
 			server_start(x);
 		}
+}
+
+static void
+cut_off(unsigned server, bool is_cut)
+{
+	for (unsigned other = 0; other < cluster.servers; other++)
+		if (other != server) {
+			route_between(server, other)->cuts = is_cut;
+			route_changed(server, other);
+		}
+}
+
+/* The only log that survives may then lack a message that other copies hold. */
+static void
+crash_beside_laggard(struct client *c, struct stream *s, struct dice *dice, bool only_raft)
+{
+	unsigned laggard = (unsigned)dice_below(dice, cluster.servers);
+
+	was_cut_off[laggard] = true;
+	cut_off(laggard, true);
+	client_connect(c, &servers[(laggard + 1) % cluster.servers]);
+	fiber_sleep(2 * SECONDS);
+	(void)takes_message(c, s);
+	fiber_sleep(100 * MS);
+	crash_some(dice, only_raft);
+	cut_off(laggard, false);
 }
 
 static void
@@ -112,7 +141,10 @@ scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
 		fiber_sleep(dice_scale(dice, 20 * MS, SECONDS));
 		if (dice_percent(dice, 50))
 			(void)takes_message(c, s);
-		crash_some(dice, only_raft);
+		if (dice_percent(dice, 40))
+			crash_beside_laggard(c, s, dice, only_raft);
+		else
+			crash_some(dice, only_raft);
 	} while (dice_percent(dice, 25));
 	before = s->highest_seq;
 	await(c, s, is_whole, RULE_RECOVERY, RECOVERY_NS);
@@ -124,10 +156,15 @@ scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
 	    "message %" PRIu64 " is lost, although no natsd-js has ended", before);
 }
 
+/* A server that has missed its removal from the stream keeps a copy whose messages the others have lost. */
 static void
 judge_warning(const struct program *p, struct str line)
 {
-	if (strstr(text_of(STR_FMT, STR_ARG(line)), "has lost its messages") == NULL)
+	const char *text = text_of(STR_FMT, STR_ARG(line));
+
+	if (was_cut_off[p->server->index] && has_lost_memory && strstr(text, "Detected orphaned stream") != NULL)
+		orphans_delete(p->server, &stream);
+	if (strstr(text, "has lost its messages") == NULL)
 		judge_log(p, line);
 }
 
@@ -135,13 +172,12 @@ void
 amnesia_check(void)
 {
 	struct dice dice = dice_for(plan.seed, "amnesia", 0);
-	struct stream s = { .name = "AMNESIA", .account = FIRST_CLIENT_ACCOUNT, .has_consumer = true, .replicas = 1 };
-	struct client *c = client_new("amnesia", s.account);
+	struct client *c = client_new("amnesia", stream.account);
 
 	cluster.has_warned = judge_warning;
 	c->stays_local = true;
-	await(c, &s, is_created, RULE_PROGRESS, PROGRESS_NS);
-	await(c, &s, takes_message, RULE_PROGRESS, PROGRESS_NS);
+	await(c, &stream, is_created, RULE_PROGRESS, PROGRESS_NS);
+	await(c, &stream, takes_message, RULE_PROGRESS, PROGRESS_NS);
 	for (unsigned i = 0; i < ROUNDS; i++)
-		scale_through_crashes(c, &s, &dice);
+		scale_through_crashes(c, &stream, &dice);
 }

@@ -35,6 +35,15 @@ delete_orphan(void *orphan)
 		fiber_sleep(SECONDS);
 }
 
+void
+orphans_delete(const struct server *server, const struct stream *s)
+{
+	struct orphan *o = allocate(sizeof(*o));
+
+	*o = (struct orphan){ server, s };
+	fiber_start(delete_orphan, o);
+}
+
 static const struct stream *
 deleted_stream_in(struct str line)
 {
@@ -49,13 +58,9 @@ orphans_take_warning(const struct program *p, struct str line)
 {
 	static bool has_lost_log[SERVERS_MAX];
 	const struct stream *s;
-	struct orphan *o;
 
 	judge_log(p, line);
 	has_lost_log[p->server->index] |= mentions(line, "Raft log is damaged");
-	if (!has_lost_log[p->server->index] || (s = deleted_stream_in(line)) == NULL)
-		return;
-	o = allocate(sizeof(*o));
-	*o = (struct orphan){ p->server, s };
-	fiber_start(delete_orphan, o);
+	if (has_lost_log[p->server->index] && (s = deleted_stream_in(line)) != NULL)
+		orphans_delete(p->server, s);
 }

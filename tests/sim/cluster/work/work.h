@@ -420,6 +420,9 @@ void clients_strand(struct server *, int64_t until, bool hears_nothing, struct d
 
 /* ---- orphans.c ---- */
 
+/* orphans_delete - an operator asks, in the background, until the server has deleted its orphan of that name. */
+void orphans_delete(const struct server *, const struct stream *);
+
 /* orphans_take_warning - judges a line of a program's log, and deletes an orphan that natsd is right to keep. */
 void orphans_take_warning(const struct program *, struct str line);
 
