@@ -264,6 +264,9 @@ enum group_state { /* bits */
 	/* This server is elected but cannot serve: no majority has disk space for entries that may
 	 * have been acknowledged. */
 	GROUP_BLOCKED = 4096,
+	/* This server's election needed members that may have lost entries, so its log may lack
+	 * committed ones. */
+	GROUP_ELECTED_IN_DOUBT = 8192,
 };
 #define GROUP_BLOCKED_TEXT "no majority has disk space for data that may have been acknowledged; " \
 	"start the absent servers, or free space on the full ones, for example by deleting a stream"

@@ -128,8 +128,8 @@ struct stream_log {
 	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
 	uint64_t replay_next;
 
-	/* This server has followed a serving leader, and has not lost the stream's Raft log since. */
-	bool has_kept_log;
+	/* This server has followed a serving leader, and has since seen no sign of lost log entries. */
+	bool has_whole_log;
 	enum tenure tenure;
 	/* was_loaded: the replica was read from the store, not created by this process.
 	 * had_lost_meta_log: its stored record says that the meta log that assigned it was lost. */
@@ -655,11 +655,8 @@ void consumer_sets_tend(struct replica *, bool repeat);
 /* log_revival_advance - recovers a memory stream of whose members a majority has lost its log.  An
  * elected replica serves only after RESULT_OK. */
 enum result log_revival_advance(struct replica *);
-/* log_revival_track - called after each change of the stream's group.
- * log_revival_may_have_lost_log - whether this member of a memory stream may have lost entries that
- *	no leader has accounted for yet. */
+/* log_revival_track - called after each change of the stream's group. */
 void log_revival_track(struct replica *stream);
-bool log_revival_may_have_lost_log(const struct replica *stream);
 /* log_revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
  * unless the stream is in memory. */
 uint64_t log_revival_last_used(const struct replica *stream);
@@ -678,7 +675,6 @@ struct roll_call {
 	/* The highest values in the replies: the stream's last sequence, its log's applied index,
 	 * and the meta log index of the last change to the stream or its consumers. */
 	uint64_t last_seq, applied, assigned;
-	struct peers lost_log; /* the peers that may have lost the Raft log of a memory stream */
 	/* The highest sequence of a memory stream that any peer has stored, or that one of its
 	 * consumers has passed; 0 if none. */
 	uint64_t used;

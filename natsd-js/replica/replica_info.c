@@ -228,7 +228,6 @@ take_info_request(struct request *rq, void *replica)
 		write_peer(&j, "peer", r->cluster->self);
 		json_ku64(&j, "applied", r->group.applied.index);
 		json_ku64_oe(&j, "assigned", consumer_sets_last_index(r));
-		json_kbool_oe(&j, "lost_log", log_revival_may_have_lost_log(r));
 		json_ku64_oe(&j, "used", used);
 		json_kbool_oe(&j, "can_lead", used > 0 && !(r->group.opening.options & GROUP_OBSERVER));
 		json_key(&j, "state");

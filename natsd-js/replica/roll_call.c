@@ -34,8 +34,6 @@ take_answer(struct request *rq, void *roll_call)
 		call->fullest = peer;
 		call->fullest_seq = last_seq;
 	}
-	if (pick_bool(body, "lost_log"))
-		peers_add(&call->lost_log, peer);
 	call->used = MAX(call->used, pick_u64(body, "used"));
 	call->assigned = MAX(call->assigned, pick_u64(body, "assigned"));
 	peers_add(&call->present, peer != 0 ? peer : r->stream->replica->group.status.leader);

@@ -91,8 +91,11 @@ leave_other_history(struct replica *r, uint64_t seq, const char *why)
 		replica_set_aside(r, why);
 		return (RESULT_ERROR);
 	}
-	if (r->log.refetch.differs_from == 0)
-		r->log.refetch.differs_from = seq;
+	if (r->log.refetch.differs_from != 0)
+		return (RESULT_OK);
+	log_error("JetStream " REPLICA_FMT " has lost its messages %" PRIu64 " to %" PRIu64 ", since its history is not its leader's: %s",
+	    REPLICA_ARG(r), seq, stream_last_seq(r->stream->stored), why);
+	r->log.refetch.differs_from = seq;
 	replica_due(r, r->stream->js->now);
 	return (RESULT_OK);
 }

@@ -286,11 +286,19 @@ election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
 		election_start(g);
 }
 
+static enum raft_support
+voted_without_doubt(const struct raft *g, const struct raft_peer *p, uint64_t channel)
+{
+	return (voted(g, p, channel) == SUPPORT_FULL ? SUPPORT_FULL : SUPPORT_NONE);
+}
+
 void
 election_count(struct raft *g)
 {
-	if (g->role == RAFT_CANDIDATE && !g->unsynced && members_agree(g, voted, CHANNEL_VOTE))
-		leader_begin(g);
+	if (g->role != RAFT_CANDIDATE || g->unsynced || !members_agree(g, voted, CHANNEL_VOTE))
+		return;
+	g->election.won_in_doubt = !members_agree(g, voted_without_doubt, CHANNEL_VOTE);
+	leader_begin(g);
 }
 
 void

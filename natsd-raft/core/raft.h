@@ -336,6 +336,7 @@ struct raft {
 		/* When to found a new meta group, unless a server with a log appears first; 0: not
 		 * planned. */
 		int64_t founding_at;
+		bool won_in_doubt; /* our last victory needed members that may have lost entries */
 	} election;
 
 	/* Recovery state of a member that may have lost log entries, but not its term and vote. */

@@ -98,6 +98,8 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_DIVERGED;
 	if (r->doubt)
 		state |= GROUP_IN_DOUBT;
+	if (r->role == RAFT_LEADER && r->election.won_in_doubt)
+		state |= GROUP_ELECTED_IN_DOUBT;
 	if (raft_wants_snapshot(r))
 		state |= GROUP_WANTS_SNAPSHOT;
 	if (r->lead.congested_at != 0)

@@ -115,14 +115,20 @@ def a_memory_stream_goes_on_with_its_fullest_copy_although_an_older_log_is_left(
 
 
 @case(natsd_only=True)
-def a_fuller_copy_in_memory_that_the_new_leader_has_not_heard_of_is_fetched_again(c):
-	fullest = leave_an_older_log(c)
+def a_fuller_copy_in_memory_is_awaited_while_its_server_runs_and_else_fetched_again(c):
+	laggard, fullest, crashed = c.servers[0], leave_an_older_log(c), c.servers[2]
 	config = fullest.text
 	reload(fullest, config.replace("pool_size: 1", 'pool_size: 1, permissions { import { deny: "$JSC.SI.A.S" } }'))
+	c.heal()
+	c.start(crashed)
+	questions = c.watch("$JSC.SI.A.S", "SYS", on=laggard)
+	for _ in range(28):  # they take more than 4 s
+		true("meta_index" in questions.next().json, "the elected laggard keeps asking")
+	c.split([fullest])
+	c.connect(laggard).store("s.a", body="late")
 	c.recover()
-	fullest.wait_log("is fetched again from sequence 2")
+	fullest.wait_log("has lost its messages 2 to 2")
 	reload(fullest, config)
-	c.js.store("s.a", body="late")
 	equal(c.agreed_messages(), {1: "early", 2: "late"})
 
 
