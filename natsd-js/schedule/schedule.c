@@ -486,10 +486,10 @@ on_timer(struct timer *t)
 		skip_fired(e, &m, &memory);
 	if (r == RESULT_OK)
 		follow_correction(e, &m);
-	if (r == RESULT_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
-		r = s->standby ? RESULT_ERROR : WAIT_PEER;
+	if (r == RESULT_OK && !s->standby && s->log->touches(s, e->subject))
+		r = WAIT_PEER;
 	else if (r == RESULT_OK && e->at <= s->js->wall)
-		r = s->config->sealed ? RESULT_NONE : fire(e, m, &memory);
+		r = s->standby ? RESULT_ERROR : s->config->sealed ? RESULT_NONE : fire(e, m, &memory);
 	if (r == RESULT_OK)
 		arm(e);
 	else if (r == RESULT_NONE)
