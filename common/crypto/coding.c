@@ -194,6 +194,13 @@ text_room(struct coder *c, size_t n)
 	return (ARRAY_RESERVE(c->text, c->room, n) != 0 ? NULL : c->text);
 }
 
+/* Naming a cipher makes OpenSSL allocate its state again, which costs more than sealing a small piece. */
+static const EVP_CIPHER *
+cipher_if_changed(const struct coder *c, enum cipher cipher)
+{
+	return (EVP_CIPHER_CTX_get0_cipher(c->ctx) == c->ciphers[cipher] ? NULL : c->ciphers[cipher]);
+}
+
 int
 coder_aead(struct coder *c, const struct file_key *key, bool seal,
     const uint8_t nonce[CODING_NONCE], struct str place, const uint8_t *in, size_t n,
@@ -202,7 +209,7 @@ coder_aead(struct coder *c, const struct file_key *key, bool seal,
 	int got = 0, rest = 0;
 
 	if (n > INT32_MAX ||
-	    EVP_CipherInit_ex2(c->ctx, c->ciphers[key->cipher], key->bytes, nonce, seal, NULL) != 1 ||
+	    EVP_CipherInit_ex2(c->ctx, cipher_if_changed(c, key->cipher), key->bytes, nonce, seal, NULL) != 1 ||
 	    EVP_CipherUpdate(c->ctx, NULL, &got, (const uint8_t *)place.p, (int)place.n) != 1 ||
 	    EVP_CipherUpdate(c->ctx, out, &got, in, (int)n) != 1)
 		return (-1);

@@ -142,6 +142,34 @@ START_TEST(opens_only_as_it_was)
 }
 END_TEST
 
+/* A coder keeps OpenSSL's state between calls.  No earlier cipher, key or refusal may affect the next call. */
+START_TEST(a_used_coder_works_like_a_new_one)
+{
+	const struct file_key keys[] = { key_of(CIPHER_AES, "k", 1), key_of(CIPHER_AES, "l", 1),
+		key_of(CIPHER_CHACHA, "k", 1), key_of(CIPHER_CHACHA, "l", 1) };
+	uint8_t text[100] = "some text", nonce[CODING_NONCE] = { 0 }, want[100], out[100], want_tag[CODING_TAG], tag[CODING_TAG];
+	struct coder *used = coder_new();
+
+	for (unsigned i = 0; i < 32; i++) { /* each key after each other one */
+		const struct file_key *key = &keys[i % 2 == 0 ? i / 8 : i / 2 % 4];
+		struct coder *fresh = coder_new();
+		size_t n = sizeof(text) - i;
+
+		nonce[0]++;
+		ck_assert_int_eq(coder_aead(fresh, key, true, nonce, STR("here"), text, n, want, want_tag), 0);
+		ck_assert_int_eq(coder_aead(used, key, true, nonce, STR("here"), text, n, out, tag), 0);
+		ck_assert(memcmp(out, want, n) == 0 && memcmp(tag, want_tag, sizeof(tag)) == 0);
+		ck_assert_int_eq(coder_aead(used, key, false, nonce, STR("there"), want, n, out, tag), -1);
+		ck_assert_int_eq(coder_aead(used, key, false, nonce, STR("here"), want, n, out, tag), 0);
+		ck_assert_int_eq(memcmp(out, text, n), 0);
+		tag[0] ^= 1;
+		ck_assert_int_eq(coder_aead(used, key, false, nonce, STR("here"), want, n, out, tag), -1);
+		coder_free(fresh);
+	}
+	coder_free(used);
+}
+END_TEST
+
 START_TEST(keys_are_told_apart)
 {
 	struct coding_keys keys = { .cipher = CIPHER_AES };
@@ -213,5 +241,6 @@ UNIT_MAIN("store_coding",
     unit_rows(tc, derives, derived);
     unit_rows(tc, seals_as_published, examples);
     tcase_add_loop_test(tc, opens_only_as_it_was, 0, 4);
+    tcase_add_test(tc, a_used_coder_works_like_a_new_one);
     tcase_add_test(tc, keys_are_told_apart);
     tcase_add_test(tc, coded_bytes_as_drawn);)
