@@ -631,19 +631,22 @@ END_TEST
 static void
 add_tests(TCase *tc)
 {
-	tcase_add_loop_test(tc, random_operations, 0, 6);
+	/* The second half of these loops varies the configuration.  NATSD_CODING fixes that, so it would repeat the first half. */
+	int halves = store_is_coded() ? 1 : 2;
+
+	tcase_add_loop_test(tc, random_operations, 0, halves * 3);
 	if (unit_threads_only())
 		return;
 	unit_rows(tc, failed_checkpoints, failure_seeds);
 	if (is_long())
 		tcase_add_loop_test(tc, failed_checkpoints_at_random, 0, 2000);
-	tcase_add_loop_test(tc, power_cuts, 0, 2);
+	tcase_add_loop_test(tc, power_cuts, 0, halves);
 	unit_rows(tc, power_cuts_again, found_once);
 	tcase_add_test(tc, power_cut_in_the_erasure_of_an_id);
 	tcase_add_test(tc, power_cut_in_the_wipe_of_a_released_journal);
 	tcase_add_test(tc, unlinked_blocks_stay_away);
-	tcase_add_loop_test(tc, every_call_fails_once, 0, 2 * KINDS);
-	tcase_add_loop_test(tc, power_goes_after_a_kill, 0, 2 * DEATHS);
+	tcase_add_loop_test(tc, every_call_fails_once, 0, halves * KINDS);
+	tcase_add_loop_test(tc, power_goes_after_a_kill, 0, halves * DEATHS);
 }
 
 UNIT_MAIN("store_model", add_tests(tc);)
