@@ -227,6 +227,9 @@ enum group_option {
 	 * neither a member nor a removed one, the group is not started, and the reply is
 	 * GROUP_FOREIGN. */
 	GROUP_UNPROVEN = 128,
+	/* The frame's `term` is the highest of which this server's copy of the stream has applied an
+	 * entry.  A copy in memory outlives a log in memory. */
+	GROUP_HAS_COPY = 256,
 };
 
 struct group_open {

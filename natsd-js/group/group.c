@@ -79,9 +79,10 @@ send_open(struct group *g)
 	g->known = g->sending = false;
 	g->credit = g->compaction.sent = 0;
 	g->compaction.taken = false;
-	group_open_encode(&out, &(struct group_open){ str_of(o->name), o->account->name, o->traffic_account, o->options,
-	    o->size, peers_encode(&o->peers, ids) });
-	group_command(g, GROUP_OPEN, g->received, (struct str){ bytes, wr_len(&out) });
+	group_open_encode(&out, &(struct group_open){ str_of(o->name), o->account->name, o->traffic_account,
+	    o->options | (g->copy_term != 0 ? GROUP_HAS_COPY : 0), o->size, peers_encode(&o->peers, ids) });
+	send_frame(g->js, (struct frame_group){ .verb = GROUP_OPEN, .id = g->id, .term = g->copy_term, .index = g->received,
+	    .data = { bytes, wr_len(&out) } });
 	/* Clear the flags of a new group.  If the group is opened again and its log is empty,
 	 * natsd-raft must treat the log as lost. */
 	o->options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
@@ -465,6 +466,8 @@ end_term(struct group *g, uint64_t next_leader)
 static void
 track_leader(struct group *g, const struct frame_group *f)
 {
+	if (g->status.leader != 0 && g->status.term < g->copy_term)
+		g->copy_term = 0; /* the terms have begun anew */
 	if (group_is_elected(g)) {
 		if (g->led_term != g->status.term)
 			g->took_over_at = MAX(g->took_over_at, (int64_t)f->index);

@@ -124,6 +124,7 @@ struct group {
 	int64_t took_over_at;
 	uint64_t led_term;   /* the last term that this server has led; 0: none */
 	uint64_t entry_term; /* term of the entry that is being applied */
+	uint64_t copy_term;  /* the owner of a stream's group sets this; see GROUP_HAS_COPY */
 	bool was_current;    /* this member was up to date when it lost its last leader */
 	bool leading;
 	bool sending;	  /* proposals are passed on to natsd-raft, not just kept in `pending` */

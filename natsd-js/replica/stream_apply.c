@@ -425,9 +425,12 @@ apply(struct group *g, const struct log_item *item)
 	r->log.replaying &= !item->own || item->type != ITEM_SNAPSHOT;
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
-	if ((result = take_item(r, item, op, body)) == RESULT_OK)
-		replica_track_logged(r, item);
-	return (result);
+	if ((result = take_item(r, item, op, body)) != RESULT_OK)
+		return (result);
+	replica_track_logged(r, item);
+	if (item->term > g->copy_term)
+		g->copy_term = item->term;
+	return (RESULT_OK);
 }
 
 /* Whether this follower holds messages beyond the end of its natsd leader's whole log.  A follower

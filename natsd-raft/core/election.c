@@ -273,13 +273,27 @@ voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
 	return (NULL);
 }
 
+/* Removes our uncommitted entries if the vote shows that they may contradict a surviving copy, and
+ * then returns true.  The election starts again, since its votes were given for the longer log. */
+static bool
+drops_outdated_entries(struct raft *g, const struct wire_vote *v)
+{
+	if ((v->flags & VOTE_NEWER_COPY) == 0 || !g->mode.in_memory || g->log.last.index == g->commit)
+		return (false);
+	election_follow(g, g->term);
+	blockage_cut(g, (struct wire_point){ entries_term(g, g->commit + 1), g->commit + 1 });
+	election_soon(g);
+	return (true);
+}
+
 void
 election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
 {
 	struct raft_peer *p;
 	struct wire_vote v;
 
-	if (g->election.token == 0 || token != history_ballot_token(g) || (p = voter(g, m, &v)) == NULL)
+	if (g->election.token == 0 || token != history_ballot_token(g) || (p = voter(g, m, &v)) == NULL ||
+	    drops_outdated_entries(g, &v))
 		return;
 	p->pre_vote = (v.flags & VOTE_PRE) != 0 ? support_of(g, &v) : presumed_support(g, &v);
 	if (has_won_pre_vote(g))
@@ -307,7 +321,7 @@ election_vote(struct raft *g, const struct raft_message *m)
 	struct wire_vote v;
 	struct raft_peer *p = voter(g, m, &v);
 
-	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term)
+	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term || drops_outdated_entries(g, &v))
 		return;
 	p->vote = support_of(g, &v);
 	/* A nats-server that refuses its vote has a better log than ours, and campaigns within a
@@ -386,6 +400,20 @@ covers_loss(const struct raft *g, const struct wire_ballot *b)
 }
 
 void
+raft_note_copy(struct raft *g, uint64_t term)
+{
+	if (g->mode.in_memory && g->doubt)
+		g->loss.copy_term = MAX(g->loss.copy_term, term);
+}
+
+/* A copy's term above our own is from before the group's terms began anew. */
+static bool
+has_newer_copy(const struct raft *g, const struct wire_ballot *b)
+{
+	return (b->last.term < g->loss.copy_term && g->loss.copy_term <= g->term);
+}
+
+void
 election_ballot(struct raft *g, const struct raft_message *m)
 {
 	struct wire_vote v = { .from = g->host->id };
@@ -415,6 +443,8 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		v.flags |= VOTE_HAS_LOG;
 	if (native && !yields && covers_loss(g, &b))
 		v.flags |= VOTE_COVERED;
+	if (native && has_newer_copy(g, &b))
+		v.flags |= VOTE_NEWER_COPY;
 	if (native && (v.flags & VOTE_GRANTED) != 0)
 		lineage_request_check(g, members_find(g, b.candidate));
 	v.term = g->term;

@@ -117,7 +117,7 @@ void
 follower_end_doubt(struct raft *g)
 {
 	g->doubt = g->term_unsure = false;
-	g->floor = 0;
+	g->floor = g->loss.copy_term = 0;
 	state_write(g);
 }
 

@@ -348,6 +348,7 @@ struct raft {
 		/* The last entry of the leader's log.  Once our log reaches it, we again have all
 		 * entries that we may have lost.  Index 0: not known. */
 		struct wire_point end;
+		uint64_t copy_term; /* see raft_note_copy() */
 	} loss;
 
 	struct {
@@ -486,6 +487,13 @@ void raft_assign(struct raft *, const struct wire_members *);
  * a leader's is discarded too.
  */
 bool raft_log_is_expendable(const struct raft *);
+
+/*
+ * raft_note_copy - this server's copy of the stream has applied an entry of that term.  If its log
+ * in memory is lost, it makes a candidate with an older log remove its uncommitted entries.  A later
+ * leader may have replaced those, and the copy has all that were committed.
+ */
+void raft_note_copy(struct raft *, uint64_t term);
 
 void raft_campaign(struct raft *);
 /* raft_transfer - hands leadership to `preferred`, or with 0 to any member. */

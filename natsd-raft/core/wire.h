@@ -98,6 +98,9 @@ enum {
 	 * have lost data too. */
 	VOTE_COVERED = 8,
 	VOTE_HAS_LOG = 16, /* only sent to natsd, with VOTE_PRE: the sender's log is not empty */
+	/* Only sent to natsd: the voter has lost its log, but its copy of the stream has applied an
+	 * entry of a later term than the candidate's last. */
+	VOTE_NEWER_COPY = 32,
 };
 
 struct wire_vote {

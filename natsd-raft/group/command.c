@@ -155,6 +155,8 @@ open_group(struct groups *gs, const struct frame_group *f)
 	memset(&g->reported, 0, sizeof(g->reported));
 	doubt_if_shortened(gs, stored, f->index);
 	run(gs, g, &o);
+	if ((o.options & GROUP_HAS_COPY) != 0)
+		raft_note_copy(g->raft, f->term);
 	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
 	/* Send the status before new entries arrive: natsd-js compares its applied index with the
 	 * end of the log as it was restored. */
