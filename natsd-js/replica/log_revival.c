@@ -20,15 +20,17 @@ has_log_in_memory(const struct replica *r)
 	return ((r->group.opening.options & GROUP_VOLATILE) != 0);
 }
 
-/* A natsd leader logs the configuration when it begins to serve, which sets `noted_term`. */
+/* A natsd leader logs the configuration when it begins to serve, which sets `noted_term`.  One that
+ * has not done so yet may have found that entries are lost. */
 void
 log_revival_track(struct replica *r)
 {
 	const struct group_status *st = &r->group.status;
+	bool follows = st->leader != 0 && !group_is_elected(&r->group);
 
 	if (r->log.noted_term == 0 || (st->state & GROUP_IN_DOUBT) != 0)
 		r->log.has_whole_log = false;
-	else if (r->log.noted_term == st->term || (st->state & GROUP_ELECTED_IN_DOUBT) != 0)
+	else if (r->log.noted_term == st->term || follows || (st->state & GROUP_ELECTED_IN_DOUBT) != 0)
 		r->log.has_whole_log = r->log.noted_term == st->term;
 }
 
@@ -62,21 +64,48 @@ may_lack_entries(const struct replica *r)
 	return ((st->state & GROUP_ELECTED_IN_DOUBT) != 0 || r->log.replaying || support_plain_host(asset_of(r)) == 0);
 }
 
-/* Whether a running natsd has yet to say what it holds.  If the election has shown that a majority
- * lost its log, any member may hold the only copy, so members are awaited for as long as they run. */
 static bool
-awaits_answer(const struct replica *r, const struct roll_call *call)
+is_late(const struct group *g)
+{
+	return (g->js->now >= g->leader_changed_at + PATIENCE_NS);
+}
+
+/* A running natsd that has yet to say what it holds, or 0.  If the election has shown that a majority
+ * lost its log, any member may hold the only copy, so members are awaited for as long as they run. */
+static uint64_t
+awaited_peer(const struct replica *r, const struct roll_call *call)
 {
 	const struct group *g = &r->group;
-	bool is_late = g->js->now >= g->leader_changed_at + PATIENCE_NS;
-	struct peers awaited = group_peers(g, is_late ? PEER_MEMBER | PEER_LIVE : PEER_LIVE);
+	struct peers awaited = group_peers(g, is_late(g) ? PEER_MEMBER | PEER_LIVE : PEER_LIVE);
 
-	if (is_late && (g->status.state & GROUP_ELECTED_IN_DOUBT) == 0)
-		return (false);
+	if (is_late(g) && (g->status.state & GROUP_ELECTED_IN_DOUBT) == 0)
+		return (0);
 	PEERS_FOREACH(id, &awaited)
 		if (!peers_has(&call->present, id) && !node_of(r->cluster, id)->plain)
-			return (true);
-	return (false);
+			return (id);
+	return (0);
+}
+
+uint64_t
+log_revival_silent_member(const struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	if (r->consumer != NULL || r->duty == DUTY_LEAD || !has_log_in_memory(r) || !is_late(g) || r->roll_call == NULL ||
+	    r->roll_call->term != g->status.term)
+		return (0);
+	return (awaited_peer(r, r->roll_call));
+}
+
+static void
+warn_of_silent_member(struct replica *r)
+{
+	uint64_t silent = log_revival_silent_member(r);
+
+	if (silent == 0 || r->roll_call->has_warned)
+		return;
+	r->roll_call->has_warned = true;
+	log_warn("JetStream " REPLICA_FMT " " LOG_REVIVAL_WAIT_FMT, REPLICA_ARG(r), STR_ARG(node_of(r->cluster, silent)->name));
 }
 
 enum result
@@ -91,8 +120,10 @@ log_revival_advance(struct replica *r)
 		return (RESULT_OK);
 	members = group_peers(g, PEER_MEMBER | PEER_LIVE);
 	call = roll_call_poll_members(r);
-	if (awaits_answer(r, call))
+	if (awaited_peer(r, call) != 0) {
+		warn_of_silent_member(r);
 		return (WAIT_PEER);
+	}
 	if (call->fullest_seq > stream_last_seq(r->stream->stored) && peers_has(&members, call->fullest)) {
 		group_command(g, GROUP_STEP_DOWN, call->fullest, STR_NONE);
 		return (WAIT_PEER);
@@ -100,8 +131,9 @@ log_revival_advance(struct replica *r)
 	/* A copy that has refilled its log from an outdated one holds more than that log says. */
 	if (r->log.noted_term != 0 || r->log.replaying)
 		r->logging = LOGGING_PARTIAL;
-	used = log_revival_last_used(r);
-	if ((used = MAX(used, call->used)) <= stream_last_seq(r->stream->stored) || r->stream->config->mirror != NULL)
+	/* nats-server and natsd 1.1.0 may report only their last sequence. */
+	used = MAX(call->used, call->last_seq);
+	if ((used = MAX(used, log_revival_last_used(r))) <= stream_last_seq(r->stream->stored) || r->stream->config->mirror != NULL)
 		return (RESULT_OK);
 	/* Have this leader log a snapshot, which makes the followers remove the messages that it
 	 * lacks. */

@@ -655,6 +655,11 @@ void consumer_sets_tend(struct replica *, bool repeat);
 /* log_revival_advance - recovers a memory stream of whose members a majority has lost its log.  An
  * elected replica serves only after RESULT_OK. */
 enum result log_revival_advance(struct replica *);
+/* log_revival_silent_member - the running member for whose answer that recovery has waited for
+ * seconds, or 0.  LOG_REVIVAL_WAIT_FMT explains it, with the member's name. */
+uint64_t log_revival_silent_member(const struct replica *);
+#define LOG_REVIVAL_WAIT_FMT "waits for server " STR_FMT ", which may hold its last copy but does not answer; " \
+	"let that server serve the stream's account, or stop it to go on without its copy"
 /* log_revival_track - called after each change of the stream's group. */
 void log_revival_track(struct replica *stream);
 /* log_revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
@@ -678,20 +683,20 @@ struct roll_call {
 	/* The highest sequence of a memory stream that any peer has stored, or that one of its
 	 * consumers has passed; 0 if none. */
 	uint64_t used;
-	/* Among the peers that can lead a memory stream, the one with the highest last
-	 * sequence, and that sequence. */
+	/* Among the members that can lead a memory stream, the one with the highest last
+	 * sequence, and that sequence.  An outdated log may not list all peers as members. */
 	uint64_t fullest, fullest_seq;
+	bool has_warned; /* the log has named a member that does not answer */
 	struct call question;
 };
 
 /* roll_call_poll - starts or continues polling the stream's servers, and returns the replies so
- * far.  A server replies once it has applied the meta log up to `meta_index`.  The replica must
- * have a committed assignment.  Its timer fires for each reply, and when it is time to call this
- * again. */
+ * far in the stream's present term.  A server replies once it has applied the meta log up to
+ * `meta_index`.  The replica must have a committed assignment.  Its timer fires for each reply, and
+ * when it is time to call this again. */
 const struct roll_call *roll_call_poll(struct roll_call **, struct replica *, uint64_t meta_index);
 /* roll_call_poll_members - starts or continues polling the stream's servers to see which of them
- * answer, and returns the replies so far in the present term.  A server replies even if it is
- * behind with the meta log. */
+ * answer.  A server replies even if it is behind with the meta log. */
 const struct roll_call *roll_call_poll_members(struct replica *stream);
 /* roll_call_end - frees the roll call, if there is one, and sets the pointer to NULL. */
 void roll_call_end(struct roll_call **);

@@ -23,6 +23,7 @@ lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
 	const char *what = r->consumer == NULL ? "stream" : "consumer";
 	const struct group *g = &r->group;
 	struct peers live = group_peers(g, PEER_MEMBER | PEER_LIVE);
+	uint64_t silent = log_revival_silent_member(r);
 
 	if (!replica_has_log(r) || !g->known)
 		return (false);
@@ -35,6 +36,8 @@ lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
 		    g->status.quorum, g->status.size));
 	if ((g->status.state & GROUP_BLOCKED) != 0)
 		return (diagnose(d, cause, 0, "The %s waits: " GROUP_BLOCKED_TEXT ".", what));
+	if (silent != 0)
+		return (diagnose(d, cause, 0, "The stream " LOG_REVIVAL_WAIT_FMT ".", STR_ARG(node_of(r->cluster, silent)->name)));
 	peers_add(&live, r->cluster->self);
 	return (live.n < g->status.quorum && diagnose(d, cause, 0, "The %s needs %" PRIu32 " of its %" PRIu32
 	    " servers, and its leader reaches only %u.", what, g->status.quorum, g->status.size, live.n));

@@ -195,6 +195,8 @@ replica_fault(const struct replica *r)
 		return (replica_log_fault(r));
 	if (r->consumer == NULL && fitness_of(r->stream, &reason) >= FITNESS_CATCHING_UP)
 		return (reason);
+	if (log_revival_silent_member(r) != 0)
+		return ("it waits for a server that may hold its last copy");
 	if (g->status.leader == 0 ? g->was_current && since < CHANGE_GRACE_NS :
 	    group_is_current(g) || (g->status.state & GROUP_LEARNER))
 		return (NULL);

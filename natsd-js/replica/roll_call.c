@@ -30,7 +30,8 @@ take_answer(struct request *rq, void *roll_call)
 		call->applied = pick_u64(body, "applied");
 	if (pick_u64(body, "assigned") != 0)
 		peers_add(&call->counted, peer);
-	if (pick_bool(body, "can_lead") && last_seq > call->fullest_seq) {
+	if (pick_bool(body, "can_lead") && last_seq > call->fullest_seq &&
+	    (group_peer(&r->stream->replica->group, peer)->state & PEER_MEMBER) != 0) {
 		call->fullest = peer;
 		call->fullest_seq = last_seq;
 	}
@@ -59,11 +60,14 @@ ask(struct roll_call *call)
 const struct roll_call *
 roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
 {
-	if (*call != NULL && (*call)->meta_index != meta_index)
+	uint64_t term = r->stream->replica->group.status.term;
+
+	/* Answers from an earlier term may describe messages that were in memory and are lost. */
+	if (*call != NULL && ((*call)->meta_index != meta_index || (*call)->term != term))
 		roll_call_end(call);
 	if (*call == NULL) {
 		*call = must_alloc(sizeof(**call));
-		**call = (struct roll_call){ .replica = r, .meta_index = meta_index, .term = r->stream->replica->group.status.term,
+		**call = (struct roll_call){ .replica = r, .meta_index = meta_index, .term = term,
 			.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
 		call_begin(&(*call)->question, r->stream->js, take_answer, *call);
 	}
@@ -76,8 +80,6 @@ roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
 const struct roll_call *
 roll_call_poll_members(struct replica *r)
 {
-	if (r->roll_call != NULL && r->roll_call->term != r->group.status.term)
-		roll_call_end(&r->roll_call);
 	return (roll_call_poll(&r->roll_call, r, 1));
 }
 

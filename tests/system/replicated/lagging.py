@@ -5,10 +5,10 @@ import contextlib
 import json
 import time
 
-from harness import equal, seconds, true
-from harness.cluster import META, Shared, eventually, frozen, next_item
+from harness import equal, seconds, test, true
+from harness.cluster import META, Cluster, Shared, eventually, frozen, next_item
 from harness.jetstream import MS, becomes, code, has, seqs
-from harness.operate import reload
+from harness.operate import contains, reload
 from harness.web import raftz
 
 shared = Shared(relayed=True)
@@ -115,6 +115,29 @@ def a_memory_stream_goes_on_with_its_fullest_copy_although_an_older_log_is_left(
 
 
 @case(natsd_only=True)
+def a_memory_stream_goes_on_with_its_fullest_copy_although_the_log_that_is_left_has_other_messages(c):
+	deposed, *others = c.servers
+	cut_off, js = c.connect(deposed), c.connect(others[0])
+	js.stream(storage="memory")
+	js.store("s.a", body="early")
+	c.elect(deposed, "S")
+	c.elect(others[0], META)
+	c.agreed_state()
+	c.split([deposed])
+	for _ in range(3):  # more than the others will have
+		cut_off.post("s.a", "never acknowledged")
+	cut_off.flush()
+	js.store("s.a", body="acknowledged")
+	for node in others:
+		becomes(lambda node=node: node.copy_of()["last_seq"], 2)
+	for node in others:
+		node.kill_role("raft")
+	c.recover()
+	c.js.store("s.a", body="late")
+	equal(c.agreed_messages(), {1: "early", 2: "acknowledged", 3: "late"})
+
+
+@case(natsd_only=True)
 def a_fuller_copy_in_memory_is_awaited_while_its_server_runs_and_else_fetched_again(c):
 	laggard, fullest, crashed = c.servers[0], leave_an_older_log(c), c.servers[2]
 	config = fullest.text
@@ -124,12 +147,51 @@ def a_fuller_copy_in_memory_is_awaited_while_its_server_runs_and_else_fetched_ag
 	questions = c.watch("$JSC.SI.A.S", "SYS", on=laggard)
 	for _ in range(28):  # they take more than 4 s
 		true("meta_index" in questions.next().json, "the elected laggard keeps asking")
+	laggard.wait_log(f"waits for server {fullest.name}, which may hold its last copy")
+	contains(laggard.health(), "waits for a server that may hold its last copy")
+	contains(c.connect(laggard).attempt("$JS.API.STREAM.INFO.S", {"natsd_diagnose": True}, timeout=6).json["natsd"]["reason"],
+	         f"waits for server {fullest.name}")
 	c.split([fullest])
 	c.connect(laggard).store("s.a", body="late")
 	c.recover()
 	fullest.wait_log("has lost its messages 2 to 2")
 	reload(fullest, config)
 	equal(c.agreed_messages(), {1: "early", 2: "late"})
+
+
+@test(server=False, natsd_only=True)
+def a_memory_stream_goes_on_with_its_fullest_copy_although_one_laggard_hands_over_to_another():
+	with Cluster(5, relayed=True) as c:
+		fullest, leader, other, first, second = c.servers
+		js = c.connect(leader)
+		js.stream(storage="memory", num_replicas=5)
+		c.elect(leader, META, "S")
+		group = js.group()["raft_group"]
+		js.store("s.a", body="early")
+		c.agreed_state("S", 5)
+		c.split([second])
+		js.store("s.a", body="missed by one")
+		becomes(lambda: first.copy_of()["last_seq"], 2)
+		c.split([first, second])
+		js.store("s.a", body="missed by two")
+		becomes(lambda: fullest.copy_of()["last_seq"], 3)
+		reload(first, withholding(first, "$JSC.SI.A.S"))
+		config = fullest.text
+		for node in fullest, leader, other:  # so that the second laggard is the successor
+			reload(node, withholding(node, f"$NRG.V.{group}"))
+		leader.crash()
+		other.crash()
+		fullest.kill_role("raft")
+		c.heal()
+		c.start(leader, other)
+		term = eventually(lambda: (log := log_of(first, group))["state"] == "LEADER" and log["term"], "the first laggard's election")
+		becomes(lambda: log_of(second, group)["pterm"], term)
+		first.stop()
+		eventually(lambda: log_of(second, group)["pterm"] > term, "the second laggard's election")
+		reload(fullest, config)
+		js = c.connect(fullest)
+		js.store("s.a", body="late")
+		equal(js.texts(), ["early", "missed by one", "missed by two", "late"])
 
 
 @case(natsd_only=True)
