@@ -432,7 +432,11 @@ fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
 		return (false);
 	PEERS_FOREACH(id, assigned) {
 		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+		bool is_member = (group_peer(&r->group, id)->state & PEER_MEMBER) != 0;
 
+		/* A server that has yet to join may never have got the snapshot, and so fetches nothing. */
+		if (!is_member && report.state == FITNESS_CUT_OFF && report.last_seq <= last)
+			continue;
 		if (id != self && (report.state != FITNESS_CATCHING_UP || report.last_seq + (id < self) > last))
 			return (false);
 	}

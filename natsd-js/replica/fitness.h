@@ -21,7 +21,7 @@ struct replica;
 enum fitness fitness_of(const struct js_stream *, const char **reason);
 
 /* fitness_has_fetched_most - whether the group has long had no leader, all the given servers are
- * still catching up, and this copy has the highest last sequence. */
+ * still catching up or have yet to join, and this copy has the highest last sequence. */
 bool fitness_has_fetched_most(const struct replica *, const struct peers *);
 
 /* fitness_is_joining - whether a scale-up or move has added this copy, and it has yet to catch up. */

@@ -377,7 +377,8 @@ migration_tend(struct replica *r)
 		return;
 	x.assigned = &x.asset->applied->group;
 	x.desired = &x.assigned->desired;
-	if (!x.desired->set && (r->duty != DUTY_LEAD || is_at_rest(&x))) {
+	/* The only log in memory that is left may be older than a finished migration; see evict(). */
+	if (!x.desired->set && (is_at_rest(&x) || !(r->duty == DUTY_LEAD || (x.assigned->memory && r->group.status.leader == 0)))) {
 		migration_free(r);
 		return;
 	}

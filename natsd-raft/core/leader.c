@@ -38,6 +38,9 @@ leader_begin(struct raft *g)
 		if (members_not_all_known(g) && (p == g->self || p->vote != SUPPORT_NONE))
 			wire_members_add(&members, p->id);
 	}
+	/* Take back our uncommitted removal, since the members that would remain may have lost their copies in memory. */
+	if (g->mode.in_memory && g->election.won_in_doubt)
+		wire_members_add(&members, g->host->id);
 	members.size = MAX(members.size, members.count);
 	if (g->mode.open && g->log.last.index == 0)
 		members.history = history_new_identity(g);
