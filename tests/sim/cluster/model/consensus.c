@@ -140,7 +140,7 @@ static bool
 any_member_has(const struct group *g, unsigned members, struct log_point entry)
 {
 	for (unsigned i = 0; i < SERVERS_MAX; i++)
-		if ((members >> i & 1) != 0 && reaches(g->members[i].state.last, entry))
+		if ((members >> i & 1) != 0 && !g->members[i].state.has_yielded && reaches(g->members[i].state.last, entry))
 			return (true);
 	return (false);
 }

@@ -74,6 +74,7 @@ state_of(const struct raft *g, const struct noted *n)
 {
 	struct member_state m = { .term = g->term, .voted_for = server_with(g->vote), .size = g->size,
 		.leads = g->role == RAFT_LEADER, .is_in_doubt = g->doubt, .is_in_memory = g->mode.in_memory,
+		.has_yielded = g->diverged && g->leader == 0 && raft_log_is_expendable(g),
 		.is_changing = g->change_index > g->commit || g->change_index != n->change_index,
 		.snapshot = { g->snapshot->at.term, g->snapshot->at.index },
 		.committed = point_at(g, g->commit), .last = point_at(g, g->log.last.index) };

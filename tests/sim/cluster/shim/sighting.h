@@ -19,6 +19,7 @@ struct member_state {
 	unsigned voted_for, members; /* sets */
 	unsigned size;		     /* of which a majority decides */
 	bool leads, is_in_doubt, is_in_memory;
+	bool has_yielded; /* it has voted for an empty log, and is about to discard its own */
 	bool is_changing; /* the members are not those of the last state, or are not committed */
 	struct log_point snapshot, committed, durable, last;
 	struct log_point inherited; /* of a leader: the end of its log when it was elected */

@@ -13,7 +13,7 @@
 #define ROUNDS 6u
 
 static struct stream stream = { .name = "AMNESIA", .account = FIRST_CLIENT_ACCOUNT, .has_consumer = true, .replicas = 1 };
-static unsigned published;
+static unsigned published, acknowledged; /* the payloads of the last such messages */
 static bool was_cut_off[SERVERS_MAX], has_lost_memory;
 
 static const char *
@@ -47,6 +47,7 @@ takes_message(struct client *c, struct stream *s)
 	if (!succeeded(ack))
 		return ("a publish fails");
 	s->highest_seq = reply_number(ack, "seq");
+	acknowledged = published;
 	return (NULL);
 }
 
@@ -84,6 +85,20 @@ copies_agree(struct client *c, struct stream *s)
 	return (NULL);
 }
 
+static bool
+holds(struct client *c, struct stream *s, uint64_t seq, unsigned payload)
+{
+	for (struct server *x = servers; x < servers + cluster.servers; x++) {
+		const struct reply *r;
+
+		client_connect(c, x);
+		r = api_ask(c, s, "DIRECT.GET", json_of("{'seq':%" PRIu64 "}", seq));
+		if (succeeded(r) && str_eq(r->packet->payload, str_of(text_of("%u", payload))))
+			return (true);
+	}
+	return (false);
+}
+
 static void
 crash_some(struct dice *dice, bool only_raft)
 {
@@ -113,7 +128,8 @@ cut_off(unsigned server, bool is_cut)
 		}
 }
 
-/* The only log that survives may then lack a message that other copies hold. */
+/* The only log that survives may then lack a message that other copies hold.  If the laggard has
+ * led, its log has an uncommitted one in that place. */
 static void
 crash_beside_laggard(struct client *c, struct stream *s, struct dice *dice, bool only_raft)
 {
@@ -121,6 +137,9 @@ crash_beside_laggard(struct client *c, struct stream *s, struct dice *dice, bool
 
 	was_cut_off[laggard] = true;
 	cut_off(laggard, true);
+	client_connect(c, &servers[laggard]);
+	(void)client_send(c, s->name, s->name, "", STR("unanswered"));
+	fiber_sleep(10 * MS);
 	client_connect(c, &servers[(laggard + 1) % cluster.servers]);
 	fiber_sleep(2 * SECONDS);
 	(void)takes_message(c, s);
@@ -133,6 +152,7 @@ static void
 scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
 {
 	bool only_raft = dice_percent(dice, 40);
+	unsigned payload;
 	uint64_t before;
 
 	s->replicas = (unsigned)dice_between(dice, 1, cluster.servers);
@@ -147,12 +167,12 @@ scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
 			crash_some(dice, only_raft);
 	} while (dice_percent(dice, 25));
 	before = s->highest_seq;
+	payload = acknowledged;
 	await(c, s, is_whole, RULE_RECOVERY, RECOVERY_NS);
 	await(c, s, takes_message, RULE_PROGRESS, PROGRESS_NS);
 	await(c, s, delivers_last_message, RULE_SKIPPED, PROGRESS_NS);
 	await(c, s, copies_agree, RULE_REPLICAS, PROGRESS_NS);
-	JUDGE(RULE_LOST, s->name, only_raft && (s->highest_seq <= before ||
-	    !succeeded(api_ask(c, s, "STREAM.MSG.GET", json_of("{'seq':%" PRIu64 "}", before)))),
+	JUDGE(RULE_LOST, s->name, only_raft && (s->highest_seq <= before || !holds(c, s, before, payload)),
 	    "message %" PRIu64 " is lost, although no natsd-js has ended", before);
 }
 
