@@ -556,7 +556,7 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 	g->lane = r->stream->lane;
 	if (r->consumer != NULL)
 		r->ledger.replaying = true;
-	g->copy_term = r->log.noted_term;
+	g->copy_term = r->consumer == NULL ? r->log.noted_term : 0;
 	g->unsynced = r->consumer == NULL && !memory && g->js->options->js_sync_interval > 0;
 	g->compact_entries = r->consumer == NULL ? 65536 : 8192;
 	g->compact_bytes = r->consumer == NULL ? 8u << 20 : 1u << 20;

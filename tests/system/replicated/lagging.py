@@ -8,7 +8,7 @@ import time
 from harness import equal, seconds, test, true
 from harness.cluster import META, Cluster, Shared, eventually, frozen, next_item
 from harness.jetstream import MS, becomes, code, has, seqs
-from harness.operate import contains, reload
+from harness.operate import reload
 from harness.web import raftz
 
 shared = Shared(relayed=True)
@@ -147,12 +147,13 @@ def a_fuller_copy_in_memory_is_awaited_while_its_server_runs_and_else_fetched_ag
 	questions = c.watch("$JSC.SI.A.S", "SYS", on=laggard)
 	for _ in range(28):  # they take more than 4 s
 		true("meta_index" in questions.next().json, "the elected laggard keeps asking")
-	laggard.wait_log(f"waits for server {fullest.name}, which may hold its last copy")
-	contains(laggard.health(), "waits for a server that may hold its last copy")
-	contains(c.connect(laggard).attempt("$JS.API.STREAM.INFO.S", {"natsd_diagnose": True}, timeout=6).json["natsd"]["reason"],
-	         f"waits for server {fullest.name}")
+	laggard.wait_log("may hold its last copy but does not answer")
+	eventually(lambda: "waits for a server that may hold its last copy" in laggard.health(), "a failing health check")
+	js = c.connect(laggard)
+	eventually(lambda: (info := js.attempt("$JS.API.STREAM.INFO.S", {"natsd_diagnose": True}, timeout=6)) and
+	           f"waits for server {fullest.name}" in info.text, "a diagnosis that names the server")
 	c.split([fullest])
-	c.connect(laggard).store("s.a", body="late")
+	js.store("s.a", body="late")
 	c.recover()
 	fullest.wait_log("has lost its messages 2 to 2")
 	reload(fullest, config)
@@ -192,6 +193,29 @@ def a_memory_stream_goes_on_with_its_fullest_copy_although_one_laggard_hands_ove
 		js = c.connect(fullest)
 		js.store("s.a", body="late")
 		equal(js.texts(), ["early", "missed by one", "missed by two", "late"])
+
+
+@case(natsd_only=True)
+def no_vote_for_a_restored_memory_consumer_makes_its_candidate_remove_entries(c):
+	newer_copy = 32  # VOTE_NEWER_COPY
+	survivor, *others = c.servers
+	js = c.connect(survivor)
+	js.stream(storage="memory")
+	js.fill(3)
+	js.consumer(ack_policy="explicit")
+	js.ack(js.fetch(1)[0])
+	backup = js.backup()
+	js.api("STREAM.DELETE.S")
+	js.checked(js.restore(*backup))
+	js.ack(js.fetch(1)[0])
+	group = js.api("CONSUMER.INFO.S.C")["cluster"]["raft_group"]
+	eventually(lambda: raftz(survivor, "acc=A")["A"].get(group, {}).get("committed", 0) > 1, "the survivor's log")
+	votes = c.watch(f"$NRG.VR.*.{group}.*", "SYS", on=survivor)
+	for node in others:
+		node.crash()
+	eventually(lambda: not log_of(survivor, group).get("leader"), "the end of the term")
+	c.recover()
+	equal([votes.next().payload[-1] & newer_copy for _ in others], [0, 0])
 
 
 @case(natsd_only=True)
