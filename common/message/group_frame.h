@@ -227,8 +227,8 @@ enum group_option {
 	 * neither a member nor a removed one, the group is not started, and the reply is
 	 * GROUP_FOREIGN. */
 	GROUP_UNPROVEN = 128,
-	/* The frame's `term` is the highest of which this server's copy of the stream has applied an
-	 * entry.  A copy in memory outlives a log in memory. */
+	/* This server's copy of the stream has applied an entry of the frame's `term`, which is the
+	 * latest that natsd-js remembers.  A copy in memory outlives a log in memory. */
 	GROUP_HAS_COPY = 256,
 };
 

@@ -419,10 +419,10 @@ is_vacant(const struct group *g)
 	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
 }
 
-/* Whether the group has no leader, all other assigned servers are still fetching messages, and this
- * copy has the highest last sequence.  False until there has been no leader for twice
- * LAST_RESORT_NS.  A member that has finished fetching may lead after half that time and should
- * come first, since its log may have the missing messages. */
+/* Whether the group has no leader, all other assigned servers are still fetching messages or have
+ * yet to join, and this copy has the highest last sequence.  False until there has been no leader
+ * for twice LAST_RESORT_NS.  A member that has finished fetching may lead after half that time and
+ * should come first, since its log may have the missing messages. */
 bool
 fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
 {

@@ -20,8 +20,8 @@ has_log_in_memory(const struct replica *r)
 	return ((r->group.opening.options & GROUP_VOLATILE) != 0);
 }
 
-/* A natsd leader logs the configuration when it begins to serve, which sets `noted_term`.  One that
- * has not done so yet may have found that entries are lost. */
+/* A natsd leader logs the configuration when it begins to serve, which sets `noted_term`.  Until then
+ * it may be looking for lost entries, so its followers do not take their own logs for complete. */
 void
 log_revival_track(struct replica *r)
 {

@@ -336,6 +336,15 @@ drive(struct step *x)
 	}
 }
 
+static bool
+assigned_are_in_contact(const struct step *x)
+{
+	PEERS_FOREACH(id, &x->assigned->peers)
+		if (id != x->r->cluster->self && !node_is_in_contact(x->r->cluster, id))
+			return (false);
+	return (true);
+}
+
 /*
  * Forces members out of a leaderless group, so that the rest can elect a leader.  Normally only
  * servers that an operator has removed are forced out.
@@ -343,7 +352,8 @@ drive(struct step *x)
  * An in-memory group that lost its log may have restarted with a member that was about to leave.
  * So after SETTLE_NS without a leader, such a group drops every member that is not in its
  * assignment.  The delay lets the meta log deliver the assignment of any member that has just
- * joined.
+ * joined.  Outside a migration all assigned servers must be in contact, since nats-server may
+ * shrink an assignment before the servers that remain have caught up.
  */
 static void
 evict(const struct step *x)
@@ -352,7 +362,7 @@ evict(const struct step *x)
 	char ids[PEERS_BYTES];
 
 	if (x->assigned->memory && x->r->cluster->current && peers_within(&x->assigned->peers, &x->members) &&
-	    x->r->stream->js->now - x->r->group.leader_changed_at >= SETTLE_NS)
+	    x->r->stream->js->now - x->r->group.leader_changed_at >= SETTLE_NS && (x->desired->set || assigned_are_in_contact(x)))
 		gone = peers_without(&x->members, &x->assigned->peers);
 	if (gone.n > 0 && x->r->cluster->meta.status.leader != 0)
 		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, peers_encode(&gone, ids));

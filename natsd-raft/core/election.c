@@ -273,8 +273,9 @@ voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
 	return (NULL);
 }
 
-/* Removes our uncommitted entries if the vote shows that they may contradict a surviving copy, and
- * then returns true.  The election starts again, since its votes were given for the longer log. */
+/* Removes the entries above our commit index if the vote shows that they may contradict a surviving
+ * copy (raft_note_copy), and then returns true.  The election starts again, since its votes were
+ * given for the longer log. */
 static bool
 drops_outdated_entries(struct raft *g, const struct wire_vote *v)
 {

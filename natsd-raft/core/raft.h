@@ -490,8 +490,9 @@ bool raft_log_is_expendable(const struct raft *);
 
 /*
  * raft_note_copy - this server's copy of the stream has applied an entry of that term.  If its log
- * in memory is lost, it makes a candidate with an older log remove its uncommitted entries.  A later
- * leader may have replaced those, and the copy has all that were committed.
+ * in memory is lost, it makes a candidate with an older log remove the entries above its own commit
+ * index.  A later leader may have replaced those.  Any that were committed are in the copy, and
+ * in the log of each member that stored the later entry and has kept its log.
  */
 void raft_note_copy(struct raft *, uint64_t term);
 
