@@ -273,16 +273,29 @@ voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
 	return (NULL);
 }
 
+/* The last index that must stay in our log: the commit index, or the later addition of the server
+ * with the newer copy, which can take the lead only as a member. */
+static uint64_t
+last_needed_index(const struct raft *g, const struct raft_peer *holder)
+{
+	struct wire_members committed;
+
+	(void)members_at(g, g->commit, &committed);
+	return (holder->member && !wire_members_has(&committed, holder->id) ? MAX(g->commit, g->change_index) : g->commit);
+}
+
 /* Removes the entries above our commit index if the vote shows that they may contradict a surviving
  * copy (raft_note_copy), and then returns true.  The election starts again, since its votes were
  * given for the longer log. */
 static bool
-drops_outdated_entries(struct raft *g, const struct wire_vote *v)
+drops_outdated_entries(struct raft *g, const struct raft_peer *from, const struct wire_vote *v)
 {
-	if ((v->flags & VOTE_NEWER_COPY) == 0 || !g->mode.in_memory || g->log.last.index == g->commit)
+	uint64_t kept;
+
+	if ((v->flags & VOTE_NEWER_COPY) == 0 || !g->mode.in_memory || (kept = last_needed_index(g, from)) >= g->log.last.index)
 		return (false);
 	election_follow(g, g->term);
-	blockage_cut(g, (struct wire_point){ entries_term(g, g->commit + 1), g->commit + 1 });
+	blockage_cut(g, (struct wire_point){ entries_term(g, kept + 1), kept + 1 });
 	election_soon(g);
 	return (true);
 }
@@ -294,7 +307,7 @@ election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
 	struct wire_vote v;
 
 	if (g->election.token == 0 || token != history_ballot_token(g) || (p = voter(g, m, &v)) == NULL ||
-	    drops_outdated_entries(g, &v))
+	    drops_outdated_entries(g, p, &v))
 		return;
 	p->pre_vote = (v.flags & VOTE_PRE) != 0 ? support_of(g, &v) : presumed_support(g, &v);
 	if (has_won_pre_vote(g))
@@ -322,7 +335,7 @@ election_vote(struct raft *g, const struct raft_message *m)
 	struct wire_vote v;
 	struct raft_peer *p = voter(g, m, &v);
 
-	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term || drops_outdated_entries(g, &v))
+	if (p == NULL || g->role != RAFT_CANDIDATE || v.term != g->term || drops_outdated_entries(g, p, &v))
 		return;
 	p->vote = support_of(g, &v);
 	/* A nats-server that refuses its vote has a better log than ours, and campaigns within a

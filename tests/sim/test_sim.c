@@ -341,6 +341,56 @@ START_TEST(a_restarted_member_of_a_memory_group_elects_no_stale_one)
 }
 END_TEST
 
+/*
+ * Returns a member that has stored the addition of a fourth server, but does not know that it is committed.  The others have
+ * lost their logs.  One of them stays down, so that nobody is elected.  Another reports a copy of a later term.
+ */
+static const struct raft *
+meet_newer_copy(int seed, bool is_on_added)
+{
+	struct sim_server *laggard, *added, *holder;
+
+	finish();
+	sim = sim_new((uint64_t)seed, 4);
+	sim->founders = 3;
+	sim->in_memory = true;
+	FOR_SERVERS(s, sim)
+		sim_start(s);
+	sim_run(sim, 10000);
+	leader = sim_leader(sim);
+	laggard = &sim->servers[(leader->number + 1) % 3];
+	added = &sim->servers[3];
+	ck_assert_ptr_null(raft_add(sim_enter(leader), added->id));
+	while (laggard->raft->members < 4)
+		sim_run(sim, 1);
+	network_isolate(laggard);
+	ck_assert_uint_lt(laggard->raft->commit, laggard->raft->change_index);
+	sim_run(sim, 3000);
+	raft_transfer(sim_enter(leader), added->id);
+	sim_run(sim, 3000);
+	ck_assert_uint_gt(sim->committed[sim->commit].term, laggard->raft->log.last.term);
+	FOR_SERVERS(s, sim)
+		if (s != laggard)
+			sim_crash(s);
+	sim_start(holder = is_on_added ? added : leader);
+	raft_set_mode(sim_enter(laggard), (struct raft_mode){ .in_memory = true });
+	raft_set_mode(sim_enter(holder), (struct raft_mode){ .in_memory = true });
+	raft_note_copy(sim_enter(holder), sim->committed[sim->commit].term);
+	network_heal(sim);
+	sim_run(sim, 10000);
+	return (laggard->raft);
+}
+
+START_TEST(a_newer_copy_shortens_a_log_but_keeps_its_own_server_a_member)
+{
+	const struct raft *laggard = meet_newer_copy(_i, false);
+
+	ck_assert_uint_eq(laggard->log.last.index, laggard->commit);
+	ck_assert_uint_eq(laggard->members, 3);
+	ck_assert_uint_eq(meet_newer_copy(_i, true)->members, 4);
+}
+END_TEST
+
 START_TEST(empty_servers_found_no_group_beside_a_log)
 {
 	sim = sim_new((uint64_t)_i, 5);
@@ -546,6 +596,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_member_that_never_ran_counts_at_once);
 	SCRIPT(a_restarted_member_of_a_memory_group_counts_again);
 	SCRIPT(a_restarted_member_of_a_memory_group_elects_no_stale_one);
+	SCRIPT(a_newer_copy_shortens_a_log_but_keeps_its_own_server_a_member);
 	SCRIPT(empty_servers_found_no_group_beside_a_log);
 	SCRIPT(a_new_meta_group_waits_for_all_and_then_grows);
 	SCRIPT(a_learner_applies_and_is_added);
