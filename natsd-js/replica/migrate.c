@@ -23,7 +23,7 @@
 struct migration {
 	/* What the migration is waiting for: a category and a text. */
 	const char *type, *description;
-	int64_t reported_at, asked_at, called_at;
+	int64_t reported_at, asked_at;
 	struct roll_call *roll_call;
 	uint64_t report;	/* hash of the last progress report sent to the meta leader */
 	/* The stream sequence that a member must reach for its copy to count as complete. */
@@ -202,6 +202,19 @@ remove_unassigned(const struct step *x)
 	return (extra.n > 0 && remove_member(x, extra.id[extra.n - 1]));
 }
 
+/* Whether `kept` has a majority without the members that have not answered the poll, and so may have
+ * crashed.  A nats-server 2.14 never answers, so for a nats-server Raft's view has to do. */
+static bool
+keeps_quorum(const struct step *x, const struct peers *kept, const struct peers *present)
+{
+	struct peers silent = peers_without(&x->members, present), running = *kept;
+
+	PEERS_FOREACH(id, &silent)
+		if (!node_of(x->r->cluster, id)->plain || !peers_has(&x->live, id))
+			peers_remove(&running, id);
+	return (running.n >= majority_of(kept->n));
+}
+
 /* For a scale-down, chooses the servers that keep their replicas and reports them to the meta
  * leader; false if there is no scale-down.  Members that answer a poll are preferred, since in an
  * idle group a crash goes unnoticed for seconds. */
@@ -209,21 +222,20 @@ static bool
 choose_survivors(const struct step *x)
 {
 	static const char description[] = "selecting peers to scale down to";
-	struct peers order = by_value(x, &x->desired->peers), kept, present;
+	struct peers order = by_value(x, &x->desired->peers), kept;
 	unsigned replicas = asset_replicas(x->asset, x->asset->applied);
-	int64_t now = x->r->stream->js->now;
+	const struct roll_call *call;
 
 	if (!x->desired->scale_down) {
 		roll_call_end(&x->m->roll_call);
 		return (false);
 	}
-	if (x->m->roll_call == NULL)
-		x->m->called_at = now;
-	present = roll_call_poll(&x->m->roll_call, x->r, x->asset->index)->present;
-	kept = peers_common(&order, &present);
+	call = roll_call_poll(&x->m->roll_call, x->r, x->asset->index);
+	kept = peers_common(&order, &call->present);
 	kept = peers_union(&kept, &order);
 	order.n = kept.n = kept.n < replicas ? kept.n : replicas;
-	if (!peers_within(&order, &present) && now - x->m->called_at < ROLL_CALL_NS)
+	if ((!peers_within(&order, &call->present) && x->r->stream->js->now - call->began_at < ROLL_CALL_NS) ||
+	    !keeps_quorum(x, &kept, &call->present))
 		return (wait_for(x, "meta", description));
 	return (report(x, "scale_down_peers", &kept, false, description));
 }

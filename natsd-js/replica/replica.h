@@ -671,7 +671,7 @@ uint64_t log_revival_last_used(const struct replica *stream);
 struct roll_call {
 	struct replica *replica;
 	uint64_t meta_index;
-	int64_t ask_at, interval;
+	int64_t began_at, ask_at, interval;
 	struct peers present;
 	/* The peers whose reply gave the meta log index of the last change that they know to the
 	 * stream or its consumers.  Older releases do not send that index. */

@@ -68,7 +68,7 @@ roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
 	if (*call == NULL) {
 		*call = must_alloc(sizeof(**call));
 		**call = (struct roll_call){ .replica = r, .meta_index = meta_index, .term = term,
-			.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
+			.began_at = r->stream->js->now, .interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
 		call_begin(&(*call)->question, r->stream->js, take_answer, *call);
 	}
 	if (r->stream->js->now >= (*call)->ask_at)

@@ -362,6 +362,24 @@ def scaling_down_right_after_a_crash_keeps_the_living(c):
 
 
 @case(natsd_only=True)
+def scaling_down_waits_for_a_slow_server_rather_than_keep_a_crashed_one(c):
+	js, (leader, slow, dead) = c.js, c.servers
+	js.stream()
+	js.store("s.a")
+	c.elect(leader, META, "S")
+	c.hosts()
+	questions = c.watch("$JSC.SI.A.S", "SYS", leader)
+	dead.crash()
+	with frozen(slow, "js"):
+		c.connect(leader).stream("S", "UPDATE", num_replicas=2)
+		for _ in range(16):  # at the longest interval of 200 ms, these outlast the poll's one second
+			while "meta_index" not in questions.next().text:
+				pass
+	equal(set(c.hosts("S", 2)), {leader, slow})
+	js.store("s.b")
+
+
+@case(natsd_only=True)
 def api_forward_timeout_answers_for_a_silent_leader(c):
 	impatient, patient, host = c.servers
 	c.elect(impatient, META)
