@@ -65,9 +65,9 @@ may_lack_entries(const struct replica *r)
 }
 
 static bool
-is_late(const struct group *g)
+is_late(const struct group *g, const struct roll_call *call)
 {
-	return (g->js->now >= g->leader_changed_at + PATIENCE_NS);
+	return (g->js->now >= MAX(g->leader_changed_at, call->began_at) + PATIENCE_NS);
 }
 
 /* A running natsd that has yet to say what it holds, or 0.  If the election has shown that a majority
@@ -76,9 +76,9 @@ static uint64_t
 awaited_peer(const struct replica *r, const struct roll_call *call)
 {
 	const struct group *g = &r->group;
-	struct peers awaited = group_peers(g, is_late(g) ? PEER_MEMBER | PEER_LIVE : PEER_LIVE);
+	struct peers awaited = group_peers(g, is_late(g, call) ? PEER_MEMBER | PEER_LIVE : PEER_LIVE);
 
-	if (is_late(g) && (g->status.state & GROUP_ELECTED_IN_DOUBT) == 0)
+	if (is_late(g, call) && (g->status.state & GROUP_ELECTED_IN_DOUBT) == 0)
 		return (0);
 	PEERS_FOREACH(id, &awaited)
 		if (!peers_has(&call->present, id) && !node_of(r->cluster, id)->plain)
@@ -91,8 +91,8 @@ log_revival_silent_member(const struct replica *r)
 {
 	const struct group *g = &r->group;
 
-	if (r->consumer != NULL || r->duty == DUTY_LEAD || !has_log_in_memory(r) || !is_late(g) || r->roll_call == NULL ||
-	    r->roll_call->term != g->status.term)
+	if (r->consumer != NULL || r->duty == DUTY_LEAD || !has_log_in_memory(r) || r->roll_call == NULL ||
+	    r->roll_call->term != g->status.term || !is_late(g, r->roll_call))
 		return (0);
 	return (awaited_peer(r, r->roll_call));
 }

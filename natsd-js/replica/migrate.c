@@ -43,6 +43,7 @@ struct step {
 	struct peers complete; /* members and learners that hold the data */
 	/* The group's members that hold the data, not counting learners. */
 	struct peers ready;
+	bool has_polled; /* else the poll ends, so that the next choice gets fresh answers */
 };
 
 /* Records what the migration waits for, and returns true.  Each migration step below returns true
@@ -215,27 +216,39 @@ keeps_quorum(const struct step *x, const struct peers *kept, const struct peers 
 	return (running.n >= majority_of(kept->n));
 }
 
-/* For a scale-down, chooses the servers that keep their replicas and reports them to the meta
- * leader; false if there is no scale-down.  Members that answer a poll are preferred, since in an
- * idle group a crash goes unnoticed for seconds. */
+/*
+ * Fills `kept` up to `count` servers from `candidates`; false while that has to wait.  Servers that
+ * answer a poll are preferred, since in an idle group a crash goes unnoticed for seconds.  A more
+ * valuable server has ROLL_CALL_NS to answer.
+ */
 static bool
-choose_survivors(const struct step *x)
+choose_running(struct step *x, const struct peers *candidates, unsigned count, struct peers *kept)
+{
+	const struct roll_call *call = roll_call_poll(&x->m->roll_call, x->r, x->asset->index);
+	struct peers order = by_value(x, candidates), answered = peers_common(&order, &call->present);
+	struct peers best = peers_union(kept, &order);
+
+	x->has_polled = true;
+	answered = peers_union(&answered, &order);
+	*kept = peers_union(kept, &answered);
+	best.n = kept->n = kept->n < count ? kept->n : count;
+	best = peers_common(&best, candidates);
+	if (!peers_within(&best, &call->present) && x->r->stream->js->now - call->began_at < ROLL_CALL_NS)
+		return (false);
+	return (keeps_quorum(x, kept, &call->present));
+}
+
+/* For a scale-down, chooses the servers that keep their replicas and reports them to the meta
+ * leader; false if there is no scale-down. */
+static bool
+choose_survivors(struct step *x)
 {
 	static const char description[] = "selecting peers to scale down to";
-	struct peers order = by_value(x, &x->desired->peers), kept;
-	unsigned replicas = asset_replicas(x->asset, x->asset->applied);
-	const struct roll_call *call;
+	struct peers kept = { 0 };
 
-	if (!x->desired->scale_down) {
-		roll_call_end(&x->m->roll_call);
+	if (!x->desired->scale_down)
 		return (false);
-	}
-	call = roll_call_poll(&x->m->roll_call, x->r, x->asset->index);
-	kept = peers_common(&order, &call->present);
-	kept = peers_union(&kept, &order);
-	order.n = kept.n = kept.n < replicas ? kept.n : replicas;
-	if ((!peers_within(&order, &call->present) && x->r->stream->js->now - call->began_at < ROLL_CALL_NS) ||
-	    !keeps_quorum(x, &kept, &call->present))
+	if (!choose_running(x, &x->desired->peers, asset_replicas(x->asset, x->asset->applied), &kept))
 		return (wait_for(x, "meta", description));
 	return (report(x, "scale_down_peers", &kept, false, description));
 }
@@ -305,9 +318,9 @@ wait_for_consumers(const struct step *x)
 }
 
 static bool
-shrink(const struct step *x)
+shrink(struct step *x)
 {
-	struct peers extra = peers_without(&x->members, &x->desired->peers), rest = x->members;
+	struct peers extra = peers_without(&x->members, &x->desired->peers), rest = peers_without(&x->members, &extra);
 	struct peers answering = peers_common(&x->desired->peers, &x->live);
 
 	if (extra.n == 0 || !peers_equal(&x->members, &x->assigned->peers))
@@ -316,11 +329,9 @@ shrink(const struct step *x)
 		return (true);
 	if (answering.n < majority_of(x->desired->peers.n) || !peers_within(&answering, &x->ready))
 		return (wait_for(x, "catchup", "waiting for desired peers to catch up"));
-	extra = by_value(x, &extra);
-	peers_remove(&rest, extra.id[extra.n - 1]);
-	if (peers_common(&rest, &x->live).n < majority_of(rest.n))
+	if (!choose_running(x, &extra, x->members.n - 1, &rest) || peers_common(&rest, &x->live).n < majority_of(rest.n))
 		return (wait_for(x, "quorum", "waiting for quorum to remove peer"));
-	return (remove_member(x, extra.id[extra.n - 1]));
+	return (remove_member(x, peers_without(&extra, &rest).id[0]));
 }
 
 static void
@@ -413,6 +424,8 @@ migration_tend(struct replica *r)
 		r->migration = must_alloc(sizeof(*r->migration));
 	x.m = r->migration;
 	drive(&x);
+	if (!x.has_polled)
+		roll_call_end(&x.m->roll_call);
 }
 
 void

@@ -362,6 +362,21 @@ def scaling_down_right_after_a_crash_keeps_the_living(c):
 
 
 @case(natsd_only=True)
+def consumers_remove_a_crashed_member_before_a_running_one(c):
+	js, (leader, _, dead), names = c.js, c.servers, "CDEFGHIJ"  # each group has its own order of members
+	js.stream()
+	for name in names:
+		js.consumer(name)
+	c.elect(leader, META, "S", *("S." + name for name in names))
+	for name in names:
+		c.hosts("S." + name)
+	dead.crash()
+	js.stream("S", "UPDATE", num_replicas=1)
+	for asset in ("S", *("S." + name for name in names)):
+		equal(c.hosts(asset, 1), [leader], asset)
+
+
+@case(natsd_only=True)
 def scaling_down_waits_for_a_slow_server_rather_than_keep_a_crashed_one(c):
 	js, (leader, slow, dead) = c.js, c.servers
 	js.stream()
