@@ -76,15 +76,33 @@ another_can_lead(const struct replica *r, bool even_unreconciled)
 	return (false);
 }
 
+/* Whether this copy has messages, and every other member reports that it has never had one. */
+static bool
+is_only_copy(const struct replica *r)
+{
+	struct peers others = other_members(r);
+
+	PEERS_FOREACH(id, &others) {
+		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+
+		if (report.state != FITNESS_CUT_OFF || report.last_seq > 0)
+			return (false);
+	}
+	return (others.n > 0 && stream_last_seq(r->stream->stored) > 0);
+}
+
 /* Whether this incomplete copy has to lead because no complete one can.  It keeps waiting while no
- * majority is reachable, since a member that returns may be complete. */
+ * majority is reachable, since a member that returns may be complete.  The only copy does not wait:
+ * empty ones that are elected and step down again would restart its wait for ever. */
 static bool
 is_last_resort(const struct replica *r)
 {
 	const struct group *g = &r->group;
 
-	return (g->status.leader == 0 && g->js->now - g->leader_changed_at >= LAST_RESORT_NS &&
-	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false));
+	if (g->status.leader != 0)
+		return (false);
+	return (is_only_copy(r) || (g->js->now - g->leader_changed_at >= LAST_RESORT_NS &&
+	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false)));
 }
 
 /* Whether the copy has caught up far enough to serve as the leader.  A copy that has the messages,
