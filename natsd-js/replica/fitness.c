@@ -80,15 +80,16 @@ another_can_lead(const struct replica *r, bool even_unreconciled)
 static bool
 is_only_copy(const struct replica *r)
 {
+	uint64_t first = MAX(r->stream->config->first_seq, 1);
 	struct peers others = other_members(r);
 
 	PEERS_FOREACH(id, &others) {
 		struct fitness_report report = fitness_of_peer(asset_of(r), id);
 
-		if (report.state != FITNESS_CUT_OFF || report.last_seq > 0)
+		if (report.state != FITNESS_CUT_OFF || report.last_seq >= first)
 			return (false);
 	}
-	return (others.n > 0 && stream_last_seq(r->stream->stored) > 0);
+	return (others.n > 0 && stream_last_seq(r->stream->stored) >= first);
 }
 
 /* Whether this incomplete copy has to lead because no complete one can.  It keeps waiting while no

@@ -224,7 +224,7 @@ keeps_quorum(const struct step *x, const struct peers *kept, const struct peers 
 static bool
 choose_running(struct step *x, const struct peers *candidates, unsigned count, struct peers *kept)
 {
-	const struct roll_call *call = roll_call_poll(&x->m->roll_call, x->r, x->asset->index);
+	const struct roll_call *call = roll_call_poll_slowly(&x->m->roll_call, x->r, x->asset->index);
 	struct peers order = by_value(x, candidates), answered = peers_common(&order, &call->present);
 	struct peers best = peers_union(kept, &order);
 

@@ -695,6 +695,9 @@ struct roll_call {
  * `meta_index`.  The replica must have a committed assignment.  Its timer fires for each reply, and
  * when it is time to call this again. */
 const struct roll_call *roll_call_poll(struct roll_call **, struct replica *, uint64_t meta_index);
+/* roll_call_poll_slowly - likewise, but without the quick first repeats of the question.  For polls
+ * that no client waits for, and of which thousands may run at once. */
+const struct roll_call *roll_call_poll_slowly(struct roll_call **, struct replica *, uint64_t meta_index);
 /* roll_call_poll_members - starts or continues polling the stream's servers to see which of them
  * answer.  A server replies even if it is behind with the meta log. */
 const struct roll_call *roll_call_poll_members(struct replica *stream);

@@ -57,8 +57,8 @@ ask(struct roll_call *call)
 	call->interval = earlier_of(2 * call->interval, REPEAT_MAX_NS);
 }
 
-const struct roll_call *
-roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
+static const struct roll_call *
+poll_from(int64_t interval, struct roll_call **call, struct replica *r, uint64_t meta_index)
 {
 	uint64_t term = r->stream->replica->group.status.term;
 
@@ -68,13 +68,25 @@ roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
 	if (*call == NULL) {
 		*call = must_alloc(sizeof(**call));
 		**call = (struct roll_call){ .replica = r, .meta_index = meta_index, .term = term,
-			.began_at = r->stream->js->now, .interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
+			.began_at = r->stream->js->now, .interval = interval, .present = { 1, { r->cluster->self } } };
 		call_begin(&(*call)->question, r->stream->js, take_answer, *call);
 	}
 	if (r->stream->js->now >= (*call)->ask_at)
 		ask(*call);
 	replica_due(r, (*call)->ask_at);
 	return (*call);
+}
+
+const struct roll_call *
+roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
+{
+	return (poll_from(REPEAT_MIN_NS, call, r, meta_index));
+}
+
+const struct roll_call *
+roll_call_poll_slowly(struct roll_call **call, struct replica *r, uint64_t meta_index)
+{
+	return (poll_from(REPEAT_MAX_NS, call, r, meta_index));
 }
 
 const struct roll_call *

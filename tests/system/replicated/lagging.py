@@ -387,7 +387,7 @@ def scaling_down_waits_for_a_slow_server_rather_than_keep_a_crashed_one(c):
 	dead.crash()
 	with frozen(slow, "js"):
 		c.connect(leader).stream("S", "UPDATE", num_replicas=2)
-		for _ in range(16):  # at the longest interval of 200 ms, these outlast the poll's one second
+		for _ in range(16):  # at intervals of up to 200 ms, these outlast the poll's one second
 			while "meta_index" not in questions.next().text:
 				pass
 	equal(set(c.hosts("S", 2)), {leader, slow})
