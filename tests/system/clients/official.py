@@ -17,7 +17,7 @@ from pathlib import Path
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
-from harness import LONG, SOURCE, Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
+from harness import LONG, SOURCE, Failure, Skip, Timeout, Unmet, add, build_dir, equal, main, seconds, true, wait_until
 from harness.cluster import Cluster
 from harness.installation import hand_over
 from harness.jetstream import JetStream
@@ -72,7 +72,10 @@ class Program:
 			self.output += line
 
 	def wait_for(self, text, timeout=30):
-		wait_until(lambda: text in self.output or self.process.poll() is not None, text, timeout)
+		try:
+			wait_until(lambda: text in self.output or self.process.poll() is not None, repr(text), timeout)
+		except Unmet as failure:
+			raise Unmet(f"{failure} from {' '.join(self.process.args)}, which printed:\n{self.output}") from None
 		if self.process.poll() is not None:
 			self.thread.join(seconds(timeout))  # its last words
 		if text not in self.output:
