@@ -92,6 +92,9 @@ roll_call_poll_slowly(struct roll_call **call, struct replica *r, uint64_t meta_
 const struct roll_call *
 roll_call_poll_members(struct replica *r)
 {
+	/* The term alone does not identify an election, since the terms of a new log begin anew. */
+	if (r->roll_call != NULL && r->roll_call->began_at < r->group.leader_changed_at)
+		roll_call_end(&r->roll_call);
 	return (roll_call_poll(&r->roll_call, r, 1));
 }
 
