@@ -277,7 +277,7 @@ enum group_state { /* bits */
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */
 	PEER_MEMBER = 1,  /* the peer has a vote; without this bit it only replicates */
 	PEER_LIVE = 2,	  /* the peer was heard in this group within the last 3 s */
-	PEER_CURRENT = 4, /* live, and not being caught up */
+	PEER_CURRENT = 4, /* live, not known to be down, and not being caught up */
 	/*
 	 * New messages are held up because this peer has no room in its log.  If no peer has the
 	 * bit, the cause is that the leader cannot compact until more members have stored all

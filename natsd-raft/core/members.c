@@ -106,7 +106,7 @@ raft_is_current(const struct raft *g, const struct raft_peer *p)
 	if (p == g->self)
 		return (g->catchup.token == 0 && !g->doubt && !g->diverged &&
 		    (g->role != RAFT_FOLLOWER || g->commit >= g->leader_commit));
-	if (!raft_is_live(g, p))
+	if (!raft_is_live(g, p) || remote_is_down(p->remote))
 		return (false);
 	if (g->role != RAFT_LEADER)
 		return (p->id == g->leader);

@@ -50,6 +50,13 @@ remote_is_up(const struct raft_peer *p)
 	return (p->remote != NULL && p->remote->patience > 0);
 }
 
+/* A server that shuts down may still send replies just after its last keep-alive. */
+bool
+remote_is_down(const struct raft_remote *r)
+{
+	return (r->patience == 0 && r->down_at != 0 && r->heard < r->down_at + PULSE_MS);
+}
+
 bool
 remote_may_be_silent(const struct raft *g, const struct raft_peer *p)
 {
@@ -103,11 +110,14 @@ send_pulse(struct raft_host *h, struct raft_remote *r)
  * room again.
  */
 static void
-alert_groups(struct raft_host *h, const struct raft_remote *r)
+alert_groups(struct raft_host *h, struct raft_remote *r)
 {
 	struct raft *g;
 
-	h->flight_limit_fell |= r->patience == 0;
+	if (r->patience == 0) {
+		r->down_at = h->now;
+		h->flight_limit_fell = true;
+	}
 	for (size_t at = 0; (g = id_table_next(&h->groups, &at)) != NULL;) {
 		if (members_find(g, r->id) == NULL)
 			continue;
@@ -152,7 +162,7 @@ remote_announce_flight_limit(struct raft_host *h)
 uint64_t
 raft_flight_limit(const struct raft_host *h, const struct raft_remote *r)
 {
-	if (r->patience == 0 && r->name[0] != '\0')
+	if (remote_is_down(r))
 		return (0);
 	return (h->now < r->flight_limit_until ? r->flight_limit : UINT64_MAX);
 }

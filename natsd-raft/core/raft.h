@@ -125,6 +125,7 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	/* Keep-alive periods left until the server counts as down; 0: it is down, or is not
 	 * natsd. */
 	unsigned patience;
+	int64_t down_at; /* when `patience` last ran out; 0: never */
 	/* Set by the caller in tests: the server counts as running however late its keep-alive
 	 * is. */
 	bool vouched;
@@ -548,6 +549,7 @@ bool raft_is_blocked(const struct raft *);
  * another with our vote. */
 bool raft_may_elect_another(const struct raft *);
 bool raft_is_live(const struct raft *, const struct raft_peer *);
+/* raft_is_current - whether the peer has caught up, is live, and is not known to be down. */
 bool raft_is_current(const struct raft *, const struct raft_peer *);
 
 #endif

@@ -297,6 +297,31 @@ START_TEST(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_
 }
 END_TEST
 
+START_TEST(a_member_that_is_down_does_not_stand_in_for_a_full_one)
+{
+	start_three(_i);
+	third->host->kept_for_js_bytes = 3 << 20;
+	third->host->free_bytes = 0;
+	sim_run(sim, 500);
+	commit_one();
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+	if (_i % 2 == 0) { /* an orderly stop */
+		raft_host_announce_absence(second->host, false);
+		sim_run(sim, 100);
+	} else {
+		sim_crash(second);
+		sim_run(sim, 1400);
+	}
+	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
+	if (second->host != NULL)
+		sim_crash(second);
+	second->foreign = _i % 4 >= 2; /* a nats-server takes its place */
+	sim_start(second);
+	sim_run(sim, 5000);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+}
+END_TEST
+
 START_TEST(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for)
 {
 	start_three(_i);
@@ -404,6 +429,7 @@ UNIT_MAIN("sim_space",
 	SCRIPT(a_needed_follower_waits_for_no_snapshot_that_its_leader_may_not_make);
 	SCRIPT(a_leader_learns_of_little_space_before_the_next_keep_alive);
 	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);
+	SCRIPT(a_member_that_is_down_does_not_stand_in_for_a_full_one);
 	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
 	SCRIPT(complete_followers_keep_their_long_logs_and_hold_the_leader_back);
 	SCRIPT(new_members_that_still_fetch_do_not_hold_the_leader_back);
