@@ -244,6 +244,16 @@ space_skips(struct raft *g, const struct wire_append *a)
 	return (a->count > 0 || awaits_snapshot(g));
 }
 
+/* Whether the disk will take another entry as large as the newest one, once natsd-js has written
+ * that one to its journal and to a block.  The leader may send it as soon as we acknowledge. */
+static bool
+next_entry_fits(const struct raft *g)
+{
+	const struct raft_entry *newest = raft_entry(g, g->log.last.index);
+
+	return (g->mode.in_memory || newest == NULL || entry_fits(g, 3 * raft_entry_items(newest).n, g->host->written));
+}
+
 /*
  * Returns the resource, if any, that this follower reports to its leader as exhausted.
  *
@@ -255,7 +265,9 @@ space_skips(struct raft *g, const struct wire_append *a)
 enum raft_resource
 space_lacking(const struct raft *g)
 {
-	return (g->mode.observer && g->skipped_for == RESOURCE_DISK ? RESOURCE_DISK : raft_exhausted(g));
+	if ((g->mode.observer && g->skipped_for == RESOURCE_DISK) || !next_entry_fits(g))
+		return (RESOURCE_DISK);
+	return (raft_exhausted(g));
 }
 
 /* If we have told the leader that our log is full and it has room again, wakes the leader.  The

@@ -322,6 +322,26 @@ START_TEST(a_member_that_is_down_does_not_stand_in_for_a_full_one)
 }
 END_TEST
 
+/* The followers' logs are within their credit, and their disks do not count as full. */
+START_TEST(a_leader_holds_back_a_large_entry_that_would_not_fit)
+{
+	static const char payload[SIM_PROPOSAL_MAX];
+
+	start_three(_i);
+	second->host->free_bytes = third->host->free_bytes = 3 << 20;
+	second->host->kept_for_js_bytes = third->host->kept_for_js_bytes = 4 << 20;
+	commit_one();
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+	ck_assert_uint_gt(raft_propose(sim_enter(leader), &(struct wire_item){ ITEM_NORMAL, STR(payload) }), 0);
+	sim_run(sim, 1000);
+	ck_assert_uint_eq(leader->raft->commit, leader->raft->log.last.index);
+	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
+	second->host->free_bytes = 8 << 20;
+	sim_run(sim, 1500);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+}
+END_TEST
+
 START_TEST(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for)
 {
 	start_three(_i);
@@ -430,6 +450,7 @@ UNIT_MAIN("sim_space",
 	SCRIPT(a_leader_learns_of_little_space_before_the_next_keep_alive);
 	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);
 	SCRIPT(a_member_that_is_down_does_not_stand_in_for_a_full_one);
+	SCRIPT(a_leader_holds_back_a_large_entry_that_would_not_fit);
 	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
 	SCRIPT(complete_followers_keep_their_long_logs_and_hold_the_leader_back);
 	SCRIPT(new_members_that_still_fetch_do_not_hold_the_leader_back);
