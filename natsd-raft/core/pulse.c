@@ -19,6 +19,9 @@
  * look dead.
  */
 #define PATIENCE_RESTART 25u
+/* A server's replies may arrive this long after it has gone down, since they can take another route
+ * than its keep-alives.  A later message shows that it runs, perhaps as a nats-server. */
+#define LATE_REPLY_MS 500
 
 struct raft_remote *
 remote_hold(struct raft_host *h, uint64_t id)
@@ -50,11 +53,10 @@ remote_is_up(const struct raft_peer *p)
 	return (p->remote != NULL && p->remote->patience > 0);
 }
 
-/* A server that shuts down may still send replies just after its last keep-alive. */
 bool
 remote_is_down(const struct raft_remote *r)
 {
-	return (r->patience == 0 && r->down_at != 0 && r->heard < r->down_at + PULSE_MS);
+	return (r->patience == 0 && r->down_at != 0 && r->heard < r->down_at + LATE_REPLY_MS);
 }
 
 bool
@@ -107,7 +109,7 @@ send_pulse(struct raft_host *h, struct raft_remote *r)
 /*
  * Alerts the groups shared with server `r`: they resume their heartbeats or start an election.
  * Called when `r` went down or came up, messages from it were lost, or its disk has filled or has
- * room again.
+ * room again.  If `r` went down, also records when.
  */
 static void
 alert_groups(struct raft_host *h, struct raft_remote *r)

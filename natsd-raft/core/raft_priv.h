@@ -91,8 +91,8 @@ struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
 /* Whether the peer is a natsd whose keep-alives arrive. */
 bool remote_is_up(const struct raft_peer *);
-/* Whether the server is a natsd whose keep-alives have ceased, and nothing was heard from it since.
- * A nats-server, even one that has replaced a natsd, is neither up nor down. */
+/* Whether the server is a natsd whose keep-alives have ceased, and that has been silent since,
+ * apart from late replies.  A nats-server that takes its place ends this once it is heard. */
 bool remote_is_down(const struct raft_remote *);
 /* Whether the peer may stay silent for longer than usual before it counts as down: the peer or this
  * server has announced a pause, or a test harness has listed the peer as running.  False for

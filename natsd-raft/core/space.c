@@ -244,8 +244,11 @@ space_skips(struct raft *g, const struct wire_append *a)
 	return (a->count > 0 || awaits_snapshot(g));
 }
 
-/* Whether the disk will take another entry as large as the newest one, once natsd-js has written
- * that one to its journal and to a block.  The leader may send it as soon as we acknowledge. */
+/*
+ * Whether the disk will take another entry as large as the newest, which the leader may send as soon
+ * as we acknowledge.  That needs three times the size, since natsd-js has yet to write the newest
+ * entry to its journal and to a block.  An empty log gives no size to judge by.
+ */
 static bool
 next_entry_fits(const struct raft *g)
 {
