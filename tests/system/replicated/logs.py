@@ -6,11 +6,11 @@ import shutil
 import struct
 
 from harness import becomes, equal, test, true
-from harness.cluster import META, PATIENCE, Cluster, Shared, entry_items, eventually
+from harness.cluster import META, PATIENCE, Cluster, Shared, entry_items, eventually, frozen, next_item
 from harness.operate import reload
 from harness.web import raftz
 
-ITEM_NORMAL, ITEM_REMOVE_PEER, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 4, 15
+ITEM_NORMAL, ITEM_REMOVE_PEER, OP_MESSAGE, OP_UPDATE_STREAM, OP_DELETE_RANGE = 0, 4, 4, 11, 15
 shared = Shared(volatile=True)
 case = shared.case
 
@@ -197,17 +197,21 @@ def a_member_that_loses_its_log_twice_stays_in_doubt(c):
 	becomes(lambda: c.agreed_messages().get(2), "acknowledged")
 
 
-def lose_the_log_while_scaling_down(c, crash):
+def scale_down_until_the_removal(c, other):
 	"""The leader reports a removal 50 ms after its commit.  A crash that comes later must end the same way."""
-	c.js.stream(storage="memory", num_replicas=2)
-	c.js.fill(3)
-	leader, other = c.hosts(count=2)
 	log = c.watch("$NRG.AE." + c.group("S")["raft_group"], "SYS", on=other)
 	c.js.send_request("$JS.API.STREAM.UPDATE.S", c.js.api("STREAM.INFO.S")["config"] | {"num_replicas": 1})
 	while ITEM_REMOVE_PEER not in dict(entry_items(entry := next_append(log))):
 		pass
 	while positions(next_append(log))[0] <= positions(entry)[1]:
 		pass
+
+
+def lose_the_log_while_scaling_down(c, crash):
+	c.js.stream(storage="memory", num_replicas=2)
+	c.js.fill(3)
+	leader, other = c.hosts(count=2)
+	scale_down_until_the_removal(c, other)
 	crash(leader)
 	c.recover()
 	equal(c.hosts(count=1), [leader])
@@ -222,6 +226,31 @@ def a_memory_stream_scales_down_through_a_crash_of_its_last_member(c):
 @case(natsd_only=True)
 def a_memory_stream_scales_down_through_a_crash_of_natsd_raft(c):
 	lose_the_log_while_scaling_down(c, lambda node: node.kill_role("raft"))
+	equal(c.js.state()["messages"], 4)
+
+
+@case(natsd_only=True)
+def a_new_log_does_not_wait_for_a_member_that_has_lost_its_assignment(c):
+	"""The log is reopened with both members.  Only then is the assignment without the other one committed."""
+	c.js.stream(storage="memory", num_replicas=2)
+	c.js.fill(3)
+	leader, other = c.hosts(count=2)
+	third, = c.others(leader, other)
+	c.elect(leader, META)
+	meta_log, inquiries = (c.watch(subject, "SYS", on=other) for subject in ("$NRG.AE." + META, "$JSC.TOMBSTONE"))
+	scale_down_until_the_removal(c, other)
+	with frozen(third, "raft") as resume_third, frozen(other, "raft") as resume_other:
+		while len(json.loads(next_item(meta_log, OP_UPDATE_STREAM))["group"]["peers"]) > 1:
+			pass
+		leader.kill_role("raft")
+		eventually(lambda: any(raftz(leader).values()), "the reopened logs")
+		with frozen(leader, "js"):
+			resume_third()
+			resume_other()
+			true(inquiries.js.poll(inquiries, PATIENCE), "the other member asks whether its copy has moved")
+	c.recover()
+	equal(c.hosts(count=1), [leader])
+	c.js.store("s.a")
 	equal(c.js.state()["messages"], 4)
 
 
