@@ -232,6 +232,13 @@ check_refilled(const struct group *g, unsigned server, const struct member_state
 }
 
 static void
+note_synced(struct member *m, struct log_point at)
+{
+	if (at.term > m->synced.term || reaches(at, m->synced))
+		m->synced = at;
+}
+
+static void
 take_state(struct group *g, unsigned server, const struct member_state *m)
 {
 	struct member *known = &g->members[server];
@@ -247,18 +254,22 @@ take_state(struct group *g, unsigned server, const struct member_state *m)
 		g->voters = m->members;
 	if (before.is_in_doubt && !m->is_in_doubt)
 		check_refilled(g, server, m);
-	if (m->durable.term > known->synced.term || reaches(m->durable, known->synced))
-		known->synced = m->durable;
+	note_synced(known, m->durable);
 	if (m->leads && m->committed.index != before.committed.index)
 		check_synced(g, server, m);
 	if (m->snapshot.index != before.snapshot.index)
 		check_snapshot(g, server, m->snapshot);
 }
 
-/* A server that replays an old assignment may then create the group again, from term 0. */
+/*
+ * A server that replays an old assignment may then create the group again, from term 0.  The entries
+ * that it has written count as synced: it still acknowledges them after the next sync, which is not
+ * seen for a deleted group.
+ */
 static void
 take_deletion(struct group *g, unsigned server)
 {
+	note_synced(&g->members[server], g->members[server].state.last);
 	g->holders &= ~(1u << server);
 	g->outdated &= g->holders;
 	g->members[server].state = (struct member_state){ .term = 0 };
