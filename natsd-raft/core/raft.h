@@ -539,7 +539,7 @@ enum raft_resource raft_exhausted(const struct raft *);
 uint64_t raft_budget(const struct raft_host *);
 /* raft_flight_limit - the bytes of uncommitted entries, over all groups, that another server's disk
  * can be expected to take from us.  UINT64_MAX if it has plenty of space, or does not say; 0 if
- * it is a natsd that has stopped sending keep-alives. */
+ * it is a natsd that has stopped sending keep-alives and has been silent since. */
 uint64_t raft_flight_limit(const struct raft_host *, const struct raft_remote *);
 bool raft_wants_snapshot(const struct raft *); /* whether natsd-js should compact the log soon */
 /* raft_is_blocked - whether this leader can commit nothing, because no majority has disk space for
