@@ -37,7 +37,6 @@ static const struct setting settings[] = {
 	{ "faults", offsetof(struct plan, faults), 0, 0, fault_name },
 	{ "lasting", offsetof(struct plan, lasting), 0, 0, fault_name },
 	{ "second", offsetof(struct plan, second), 0, 0, fault_name },
-	{ "drills", offsetof(struct plan, drills), 0, 0, drill_name },
 	{ "off", offsetof(struct plan, off), 0, 0, rule_name },
 	{ "skip", offsetof(struct plan, skip), 0, UINT32_MAX, NULL },
 };
@@ -95,6 +94,8 @@ apply_word(struct plan *p, const char *word)
 	}
 	if (str_eq(name, STR("about")))
 		p->trace.topic = value.p;
+	else if (str_eq(name, STR("drills")) && drills_exist(value))
+		p->drills = value.p;
 	else if (str_eq(name, STR("trace")) && num_parse_u64(value, 0, TRACE_MESSAGES, &level) == 0)
 		p->trace.level = (enum trace_level)level;
 	else
@@ -126,7 +127,7 @@ plan_words(const struct plan *p)
 				comma = ",";
 			}
 	}
-	return (words);
+	return (text_of("%s drills=%s", words, p->drills));
 }
 
 /* ---- what a seed chooses ---- */
@@ -171,7 +172,7 @@ plan_make(uint64_t seed, char *const *words)
 	p.faults = choose_set(seed, fault_name, 0, (unsigned)dice_scale(&dice, 4, 45));
 	p.lasting = choose_set(seed, fault_name, 1, 15);
 	p.second = dice_percent(&dice, 15) ? faults_with(IS_ORDERLY) : choose_set(seed, fault_name, UINT32_MAX, 2);
-	p.drills = drills_of_seed(seed);
+	p.drills = drill_of_seed(seed);
 	for (; *words != NULL; words++)
 		(void)apply_word(&p, *words);
 	return (p);

@@ -87,9 +87,9 @@ struct plan {
 	uint64_t features, faults;
 	uint64_t lasting; /* faults of which one stays while progress is checked */
 	uint64_t second;  /* likewise, for a while beside that one */
-	uint64_t drills;  /* they end the run (drill/drill.h) */
 	uint64_t skip;	  /* a bit for each of the faults of the run that is left out */
 	uint64_t off;	  /* rules whose violation is no failure */
+	const char *drills; /* the names of those that end the run (drill/drill.h), between commas; or "all" */
 	struct trace_options trace;
 };
 

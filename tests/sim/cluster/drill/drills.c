@@ -13,28 +13,47 @@ struct row {
 static const struct row rows[] = { DRILL_LIST(DRILL_ROW) { NULL, NULL, 0 } };
 
 #define DRILLS (sizeof(rows) / sizeof(rows[0]) - 1)
-_Static_assert(DRILLS <= 64, "a set has a bit for each drill");
 
 struct drill drill;
 
-const char *
-drill_name(unsigned number)
+static bool
+is_among(const struct row *row, struct str names)
 {
-	return (rows[number].name);
+	while (names.n > 0) {
+		struct str name = str_cut(&names, ',');
+
+		if (str_eq(name, STR("all")) || str_eq(name, str_of(row->name)))
+			return (true);
+	}
+	return (false);
+}
+
+bool
+drills_exist(struct str names)
+{
+	const struct row *row = rows;
+
+	while (names.n > 0 && row->name != NULL) {
+		struct str name = str_cut(&names, ',');
+
+		for (row = rows; row->name != NULL && !is_among(row, name);)
+			row++;
+	}
+	return (row->name != NULL);
 }
 
 /* Seeds take the drills in turn, so a few hundred of them run each several times. */
-uint64_t
-drills_of_seed(uint64_t seed)
+const char *
+drill_of_seed(uint64_t seed)
 {
-	return (UINT64_C(1) << seed % DRILLS);
+	return (rows[seed % DRILLS].name);
 }
 
 void
 drills_run(void)
 {
 	for (const struct row *row = rows; row->name != NULL; row++) {
-		if ((plan.drills >> (row - rows) & 1) == 0)
+		if (!is_among(row, str_of(plan.drills)))
 			continue;
 		trace(NULL, "---- the drill %s", row->name);
 		drill = (struct drill){ .name = row->name, .dice = dice_for(plan.seed, row->name, 1), .log = "",

@@ -6,11 +6,13 @@
 
 #include <stdint.h>
 
-/* drill_name - of each; NULL behind the last. */
-const char *drill_name(unsigned drill);
+#include "common/base/str.h"
 
-/* drills_of_seed - the set with the one that the seed chooses. */
-uint64_t drills_of_seed(uint64_t seed);
+/* drills_exist - whether each of the names, which commas separate, is a drill's or "all". */
+bool drills_exist(struct str names);
+
+/* drill_of_seed - the name of the drill that the seed chooses. */
+const char *drill_of_seed(uint64_t seed);
 
 /* drills_run - those of the plan, from a fiber.  It replaces the servers of the run, and their files. */
 void drills_run(void);
