@@ -43,12 +43,34 @@ remove_during_search(void)
 	}
 }
 
+/* A block then has more gaps than its entry in the stream's state lists, so they are read from its file. */
+static void
+riddle_blocks(void)
+{
+	create("Y", "'allow_direct':true");
+	put_row((struct row_of_puts){ "Y", 1, BLOCK_MESSAGES, 4, 0, false });
+	await_checkpoint();
+	(void)api("STREAM.PURGE.Y", "{'filter':'Y.1'}", text_of("'purged':%u", BLOCK_MESSAGES / 4));
+	for (unsigned i = 0; i < 3; i++)
+		await_checkpoint(); /* for a compaction, for its table of contents, and for the state that names that */
+	for (unsigned seq = 2; seq < BLOCK_MESSAGES; seq += 100)
+		(void)api("STREAM.MSG.DELETE.Y", text_of("{'seq':%u,'no_erase':true}", seq), "");
+	server_stop(servers);
+	start(servers);
+	for (unsigned seq = 1; seq < BLOCK_MESSAGES; seq += 100)
+		(void)api("STREAM.MSG.GET.Y", text_of("{'seq':%u,'next_by_subj':'>'}", seq), text_of("'seq':%u,", seq + 2));
+	for (unsigned seq = 102; seq < BLOCK_MESSAGES; seq += 100)
+		(void)api("DIRECT.GET.Y", text_of("{'multi_last':['Y.2'],'up_to_seq':%u}", seq + 3), text_of("Nats-Sequence:~%u\r", seq - 4));
+	add_consumer("Y", "C", "'filter_subjects':['Y.1','Y.2'],'deliver_policy':'by_start_sequence','opt_start_seq':3001");
+	(void)api_soon("CONSUMER.INFO.Y.C", "", text_of("'num_pending':%u,", BLOCK_MESSAGES / 8 - BLOCK_MESSAGES / 200));
+}
+
 /* After a restart, only the tables at the ends of the blocks say what they hold, and what was removed. */
 void
 search_many_blocks(void)
 {
 	usual_sizes();
-	lockstep->tuning.block_bytes = 16 * KIB;
+	lockstep->tuning.block_bytes = 8 * KIB;
 	lockstep->tuning.read_cache = KIB;
 	drill.adjust = use_short_slices;
 	stage_start(1);
@@ -69,11 +91,23 @@ search_many_blocks(void)
 	remove_during_search();
 	update("X", "'max_age':1" S, "");
 	(void)state_soon("X", "'messages':0,");
+	riddle_blocks();
 }
 
 /* ---- subjects ---- */
 
 #define SUBJECTS 17000u
+
+/* One subject has messages on both sides of the start, so the subjects' counts do not give the consumer's. */
+static void
+count_across_start(void)
+{
+	put("X.many.78", "", SUBJECTS + 3);
+	add_consumer("X", "SPLIT", "'filter_subject':'X.many.*','deliver_policy':'by_start_sequence','opt_start_seq':1001");
+	await_pending("SPLIT", SUBJECTS - 1000 + 1);
+	remove_message(SUBJECTS + 3);
+	await_pending("SPLIT", SUBJECTS - 1000);
+}
 
 void
 count_many_subjects(void)
@@ -93,6 +127,7 @@ count_many_subjects(void)
 	remove_message(SUBJECTS + 2);
 	await_pending("C", SUBJECTS - 9000);
 	(void)api("DIRECT.GET.X", "{'multi_last':['X.many.*']}", "413");
+	count_across_start();
 	server_stop(servers);
 	volume_remove_tree(js_path(servers, "index"));
 	start(servers);

@@ -67,6 +67,23 @@ echo_once(void)
 
 /* ---- kill points ---- */
 
+/* The progress of a memory consumer does not wait for the disk, and still outlives natsd-js. */
+static void
+die_before_commit_of_memory_consumer(void)
+{
+	create("FILE", "");
+	put_row((struct row_of_puts){ "FILE", 1, 3, 1, 0, false });
+	await_checkpoint();
+	machine_of(servers)->sync_ns = 60 * SECONDS;
+	add_consumer("FILE", "M", "'mem_storage':true");
+	acknowledge(next("FILE", "M", 1), "+ACK");
+	(void)next("FILE", "M", 2);
+	machine_of(servers)->sync_ns = cluster.sync_ns;
+	crash(servers);
+	(void)api_soon("CONSUMER.INFO.FILE.M", "", "'ack_floor':{'consumer_seq':1,'stream_seq':1 'num_ack_pending':1, 'num_pending':1,");
+	(void)next("FILE", "M", 3);
+}
+
 /* The next process finds the point of the commit or its output, and answers the request once. */
 void
 die_at_kill_points(void)
@@ -91,6 +108,7 @@ die_at_kill_points(void)
 		expect_none(rq, 0);
 	}
 	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_ack_pending':6, 'num_redelivered':0,");
+	die_before_commit_of_memory_consumer();
 }
 
 /* ---- assets that keep ending natsd-js (natsd-js/core/blame.h) ---- */

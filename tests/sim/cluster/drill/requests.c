@@ -394,6 +394,17 @@ fire_by_calendar(void)
 	lacks("X", 6);
 }
 
+static void
+erase_schedule(void)
+{
+	create("GONE", "'allow_msg_schedules':true");
+	put("GONE.s", "Nats-Schedule: @every 2s|Nats-Schedule-Target: GONE.out|", 1);
+	(void)api("STREAM.MSG.DELETE.GONE", "{'seq':1}", "");
+	confirm(spoil_text(servers, "streams/*/state", "GONE.s") == 0, "the subject of an erased schedule is in no state file");
+	await_checkpoint();
+	(void)api("STREAM.INFO.GONE", "", "'messages':0, 'last_seq':1,");
+}
+
 void
 use_schedules(void)
 {
@@ -409,6 +420,7 @@ use_schedules(void)
 	put("X.year", "Nats-Schedule: @yearly|" TARGET, 5);
 	fire_by_calendar();
 	has("X", 5);
+	erase_schedule();
 }
 
 /* ---- why a consumer gets nothing ---- */

@@ -228,6 +228,22 @@ end_losses(void)
 	(void)api("STREAM.INFO.X", "", "'messages':4, !'lost'");
 }
 
+/* A compaction is the first to read the damaged message. */
+static void
+compact_damaged_block(void)
+{
+	create("Y", "");
+	put_row((struct row_of_puts){ "Y.gone", 1, 100, 1, 4 * KIB, false });
+	put_row((struct row_of_puts){ "Y.stays", 101, 900, 1, 0, false });
+	put_row((struct row_of_puts){ "Y.stays", 1001, 1, 1, 20, false });
+	put_row((struct row_of_puts){ "Y.gone", 1002, 100, 1, 4 * KIB, false });
+	await_checkpoint();
+	lose(1001);
+	(void)api("STREAM.PURGE.Y", "{'filter':'Y.gone.0'}", "'purged':200");
+	(void)state_soon("Y", "'messages':900, 'lost':{'msgs':[1001]");
+	has("Y", 1000);
+}
+
 void
 lose_messages(void)
 {
@@ -252,6 +268,8 @@ lose_messages(void)
 	read_around_losses();
 	restart(servers);
 	end_losses();
+	if (drill.is_second_form)
+		compact_damaged_block();
 }
 
 /* ---- a missing block, and a damaged journal ---- */
@@ -358,6 +376,20 @@ erase_ids(void)
 	repeat_ids();
 }
 
+/* natsd-js dies when an erasure is in the journal, and not yet in the file of ids. */
+static void
+crash_in_erasure(void)
+{
+	fail_on_ids(FAIL_WRITES);
+	(void)send_as(drill.user, "$JS.API.STREAM.MSG.DELETE.X", "", text_of("{'seq':%u}", IDS - 2));
+	fiber_sleep(STALE_NS);
+	crash(servers);
+	repeat_ids();
+	fail_on_ids(0);
+	(void)api_soon("STREAM.MSG.GET.X", text_of("{'seq':%u}", IDS - 2), "10037");
+	await_checkpoint();
+}
+
 /* The ids exceed their memory, so most of them are in tables on the disk, which can be made again from their log. */
 void
 damage_ids(void)
@@ -380,6 +412,7 @@ damage_ids(void)
 	fail_on_ids(0);
 	repeat_ids();
 	erase_ids();
+	crash_in_erasure();
 	server_stop(servers);
 	spoil_each(servers, "streams/*/*.ids", 100);
 	start(servers);

@@ -129,6 +129,10 @@ interrupt_backups(void)
 	crash(servers);
 	finish_backup(&a, false, "500 restarted");
 	a = begin_backup("X", SMALL_WINDOW);
+	fiber_sleep(STALE_NS);
+	restart(servers);
+	finish_backup(&a, false, "500");
+	a = begin_backup("X", SMALL_WINDOW);
 	delete_stream("X");
 	finish_backup(&a, true, "500 deleted");
 }
@@ -227,6 +231,33 @@ crash_in_restore(const struct archive *a)
 	(void)state_soon("X", "10059");
 }
 
+/* The damage may hide that the restore was completed, so its files are not deleted. */
+static void
+damage_journal_in_restore(const struct archive *a)
+{
+	drill.has_damage = true;
+	create("Y", "");
+	send_chunks(begin_restore("X", a, ""), a, 0, a->bytes.len);
+	await_checkpoint();
+	for (unsigned seq = 1; seq <= 3; seq++)
+		put_row((struct row_of_puts){ "Y", seq, 1, 1, 20, false });
+	server_kill(servers);
+	confirm(spoil_text(servers, "journal/*.jnl", "p2~") > 0, "the journal has the message");
+	start(servers);
+	await_log("was~being~restored quarantine");
+	(void)files_like(servers, "quarantine/*.restore*");
+	(void)state_soon("X", "10059");
+}
+
+static void
+restart_without_key(void)
+{
+	stage_clear();
+	usual_sizes();
+	drill.adjust = without_key;
+	stage_start(1);
+}
+
 void
 fail_restores(void)
 {
@@ -240,6 +271,8 @@ fail_restores(void)
 	break_restores(&a);
 	collide_with_restore(&a);
 	crash_in_restore(&a);
+	restart_without_key();
+	damage_journal_in_restore(&a);
 }
 
 /* ---- many consumers, and many deliveries ---- */

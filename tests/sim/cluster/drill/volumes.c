@@ -196,6 +196,27 @@ fill_journal(void)
 	confirm(count < 1000, "the journal fills up");
 }
 
+/* The deletion of a stream frees its blocks, although no byte and no inode is left. */
+static void
+delete_without_space(void)
+{
+	const char *example;
+	int64_t before;
+
+	create("LARGE", "");
+	put_row((struct row_of_puts){ "LARGE", 1, 20, 1, 10 * KIB, false });
+	await_checkpoint();
+	before = volume_usage(&servers->programs[JS], "streams", &example);
+	machine_of(servers)->free_bytes = machine_of(servers)->free_inodes = 0;
+	(void)api("STREAM.DELETE.LARGE", "", "");
+	await_checkpoint();
+	confirm(volume_usage(&servers->programs[JS], "streams", &example) < before - 100 * KIB, "a deletion frees the blocks");
+	machine_of(servers)->free_bytes = 24 * MIB;
+	machine_of(servers)->free_inodes = VOLUME_INODES / 2;
+	crash(servers);
+	(void)state_soon("LARGE", "10059");
+}
+
 /* While another program takes every free byte, removals and expiry go on. */
 void
 use_up_journal(void)
@@ -221,4 +242,5 @@ use_up_journal(void)
 	crash(servers);
 	(void)state_soon("X", "'messages':15,");
 	(void)state_soon("AGED", "'messages':0,");
+	delete_without_space();
 }
