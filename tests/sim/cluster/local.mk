@@ -61,7 +61,9 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/drill/drills.h tests/sim/cluster/drill/drills.c \
 	tests/sim/cluster/drill/drill.h tests/sim/cluster/drill/ask.c tests/sim/cluster/drill/stage.c \
 	tests/sim/cluster/drill/files.c tests/sim/cluster/drill/pressure.c \
-	tests/sim/cluster/drill/errors.c \
+	tests/sim/cluster/drill/errors.c tests/sim/cluster/drill/problems.c \
+	tests/sim/cluster/drill/copies.c tests/sim/cluster/drill/letters.c \
+	tests/sim/cluster/drill/logs.c \
 	tests/sim/cluster/drill/recorded.c tests/sim/cluster/drill/requests.c \
 	tests/sim/cluster/drill/origins.c tests/sim/cluster/drill/transfers.c \
 	tests/sim/cluster/drill/process.c tests/sim/cluster/drill/members.c \

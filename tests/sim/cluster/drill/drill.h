@@ -69,6 +69,16 @@
 	D(return_with_old_log, "old-log", 3) \
 	D(lose_all_memory, "amnesia", 0) \
 	D(orphan_replicas, "orphaned-replicas", 0) \
+	/* problems.c */ \
+	D(report_problems, "problems", 0) \
+	D(report_cluster_problems, "cluster-problems", 0) \
+	/* copies.c */ \
+	D(switch_to_natsd, "switch", 0) \
+	D(lose_message_everywhere, "common-loss", 0) \
+	D(lose_meta_log_of_unserved, "unserved-copy", 0) \
+	D(restore_all_but_one_store, "other-history", 0) \
+	/* letters.c */ \
+	D(lose_sender_of_letters, "lost-sender", 0) \
 	/* errors.c */ \
 	D(err_as_operator, "erring-operator", 0) \
 	/* foreign.c */ \
@@ -95,6 +105,10 @@
 	D(evict_early, "eviction", 0) \
 	D(outrun_follower, "outrun-follower", 0) \
 	D(fill_raft_log, "full-log", 0) \
+	D(shed_ids, "shed-ids", 0) \
+	/* logs.c */ \
+	D(block_raft_log, "blocked-log", 0) \
+	D(crash_on_full_disk, "cramped-log", 0) \
 	/* crowds.c */ \
 	D(search_many_blocks, "many-blocks", 0) \
 	D(count_many_subjects, "many-subjects", 0) \
@@ -228,6 +242,12 @@ struct server *other_than(const struct server *, const struct server *);
 
 /* change_leader - "STREAM" and "X", or "CONSUMER" and "X.C".  It returns when that has a new leader. */
 void change_leader(const char *kind, const char *name);
+
+/* lead_from - the same, with that server as the new leader. */
+void lead_from(const char *kind, const char *name, const struct server *);
+
+/* server_without - one that has no copy of the stream. */
+struct server *server_without(const char *stream);
 
 /* on_server - the placement of a stream with one replica there, as a setting. */
 const char *on_server(const struct server *);

@@ -280,17 +280,6 @@ restart_with(struct server *s, uint64_t incapable)
 }
 
 static void
-lead_from(const char *kind, const char *name, const struct server *s)
-{
-	const char *info = text_of("%s.INFO.%s", kind, name);
-
-	if (leader_of(info) != s)
-		(void)api_soon(text_of("%s.LEADER.STEPDOWN.%s", kind, name), text_of("{'placement':{'preferred':'%s'}}", s->name), "");
-	(void)api_soon(info, "", text_of("'leader':'%s'", s->name));
-	fiber_sleep(STALE_NS);
-}
-
-static void
 refuse_extensions(void)
 {
 	(void)configure_consumer("X", "NEW", ORDERED, "10012 natsd.order_key n3");

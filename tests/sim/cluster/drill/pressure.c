@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "tests/sim/cluster/drill/drill.h"
 
 #define MESSAGES 40000u /* Their excess must outweigh a new segment of the Raft log. */
@@ -41,6 +43,57 @@ evict_early(void)
 	lacks("X", 1);
 	has("X", MESSAGES / 2);
 	await_replicas("X");
+}
+
+/* ---- the ids of removed messages ---- */
+
+#define IDS 30000u
+
+static void
+repeat_id(unsigned id, const char *result)
+{
+	(void)expect_soon(drill.user, "X.again", text_of("Nats-Msg-Id: %u|", id), "again", result);
+}
+
+static int64_t
+stream_bytes(void)
+{
+	const char *example;
+
+	return (volume_usage(&servers->programs[JS], "streams", &example));
+}
+
+/* A full disk costs the oldest ids of removed messages, and no message.  In the second form the first message stays, and so must its id. */
+void
+shed_ids(void)
+{
+	int64_t *free_bytes = &machine_of(servers)->free_bytes;
+	uint64_t seq = IDS + 1;
+
+	usual_sizes();
+	lockstep->tuning.block_bytes = 64 * KIB;
+	machine_of(servers)->volume_bytes = *free_bytes = 32 * MIB;
+	stage_start(1);
+	create("X", "'max_msgs_per_subject':1,'duplicate_window':600" S);
+	put(drill.is_second_form ? "X.stays" : "X.0", "Nats-Msg-Id: 1|", 1);
+	for (unsigned first = 2; first < IDS; first += IDS / 10) {
+		put_row((struct row_of_puts){ "X", first, MIN(IDS / 10, IDS + 1 - first), 1, 0, true });
+		await_checkpoint();
+	}
+	repeat_id(2, "'seq':2, duplicate");
+	*free_bytes = SCARCE_BYTES;
+	for (int64_t before = stream_bytes(); stream_bytes() > before - IDS && *free_bytes > STEP_BYTES; seq++) {
+		*free_bytes -= STEP_BYTES;
+		fiber_sleep(60 * MS);
+		put_row((struct row_of_puts){ "X", seq, 1, 1, 0, true });
+	}
+	await_log("duplicate~window is~shortened");
+	await_checkpoint();
+	*free_bytes = 16 * MIB;
+	restart(servers);
+	repeat_id((unsigned)seq - 1, "duplicate");
+	repeat_id(1, drill.is_second_form ? "'seq':1, duplicate" : "!duplicate");
+	repeat_id(2, "!duplicate");
 }
 
 /* ---- a log that cannot be compacted ---- */

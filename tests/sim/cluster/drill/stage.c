@@ -113,6 +113,7 @@ clear_server(struct server *s)
 	s->index = (unsigned)(s - servers);
 	s->name = s->label = text_of("n%u", s->index + 1);
 	s->incapable = 0;
+	s->account_without_js = 0;
 	s->had_disk_fault = s->had_failed_reads = false;
 	for (unsigned i = 0; i < PROGRAMS_EACH; i++) {
 		if (s->programs[i].server == NULL)
@@ -283,6 +284,28 @@ change_leader(const char *kind, const char *name)
 	(void)api(text_of("%s.LEADER.STEPDOWN.%s", kind, name), "", "");
 	(void)api_soon(info, "", text_of("'leader' !'leader':'%s'", old));
 	fiber_sleep(STALE_NS);
+}
+
+void
+lead_from(const char *kind, const char *name, const struct server *s)
+{
+	const char *info = text_of("%s.INFO.%s", kind, name);
+
+	if (leader_of(info) != s)
+		(void)api_soon(text_of("%s.LEADER.STEPDOWN.%s", kind, name), text_of("{'placement':{'preferred':'%s'}}", s->name), "");
+	(void)api_soon(info, "", text_of("'leader':'%s'", s->name));
+	fiber_sleep(STALE_NS);
+}
+
+struct server *
+server_without(const char *stream)
+{
+	const char *info = state_soon(stream, "'leader'")->packet->payload.p;
+	struct server *s = servers;
+
+	while (text_shows(info, text_of("'%s'", s->name)))
+		s++;
+	return (s);
 }
 
 const char *

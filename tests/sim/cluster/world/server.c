@@ -77,7 +77,7 @@ make_accounts(struct server *s)
 
 		if (a == NULL || account_table_add(table, name, &err) != id)
 			lockstep_fail(err.text);
-		a->jetstream.enabled = true;
+		a->jetstream.enabled = id != s->account_without_js;
 	}
 	account_table_detach(table);
 }

@@ -54,6 +54,7 @@ struct server {
 	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
 	bool had_failed_reads;
 	uint64_t incapable; /* of these, as it tells the others (common/message/capability.h) */
+	uint32_t account_without_js; /* at its next start; 0: none */
 	unsigned index, starts;
 	unsigned front_life; /* counts on through the starts of the server */
 	int accounts, memory_store, outbox;
