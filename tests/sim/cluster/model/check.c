@@ -149,24 +149,31 @@ gone_by(struct message *m, int64_t time, const char *why, unsigned number)
 	m->why_gone = text_of("%s%u", why, number);
 }
 
-/* Under any discard policy, m is gone once n later messages are there at the same time. */
+/* Under any discard policy, m is gone once n later messages are there at the same time.  That is when the one with the
+ * highest sequence is stored, unless another may have been removed by then.  They are listed in the order of sending. */
 static void
 apply_limit(struct message *m, uint32_t key, unsigned n)
 {
 	int64_t all_stored = 0, first_removable = NEVER;
+	const struct message *highest = NULL;
 
 	EACH_MESSAGE(later, m->history) {
+		const struct message *lower = later;
+
 		if (!has_key(later, key) || !follows(later, m))
 			continue;
+		if (highest == NULL || follows(later, highest)) {
+			lower = highest;
+			highest = later;
+		}
+		if (lower != NULL)
+			first_removable = MIN(first_removable, MIN(lower->removable_at, key == ANY_KEY ? lower->replaceable_at : NEVER));
 		all_stored = MAX(all_stored, later->stored_by);
 		if (--n == 0) {
 			if (all_stored < first_removable)
 				gone_by(m, all_stored, "the limit, after m", later->number);
 			return;
 		}
-		first_removable = MIN(first_removable, later->removable_at);
-		if (key == ANY_KEY)
-			first_removable = MIN(first_removable, later->replaceable_at);
 	}
 }
 
