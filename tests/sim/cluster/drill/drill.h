@@ -125,7 +125,7 @@ DRILL_LIST(DRILL_DECLARE)
 struct drill {
 	const char *name;
 	struct dice dice;
-	bool is_second_form; /* of a drill that has two; they alternate from each of its seeds to the next */
+	bool is_second_form; /* of a drill that has two; they alternate from each of its pairs of seeds to the next */
 	struct client *user, *admin; /* in DRILL_ACCOUNT, and in the system account */
 	void (*adjust)(struct options *); /* at each start of a server, after the seed's choices; may be NULL */
 	bool has_damage;		  /* so the logs may report some */

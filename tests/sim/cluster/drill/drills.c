@@ -42,11 +42,11 @@ drills_exist(struct str names)
 	return (row->name != NULL);
 }
 
-/* Seeds take the drills in turn, so a few hundred of them run each several times. */
+/* Pairs of seeds take the drills in turn, since only even seeds encrypt the stores.  300 seeds run each form of a drill twice. */
 const char *
 drill_of_seed(uint64_t seed)
 {
-	return (rows[seed % DRILLS].name);
+	return (rows[seed / 2 % DRILLS].name);
 }
 
 void
@@ -57,7 +57,7 @@ drills_run(void)
 			continue;
 		trace(NULL, "---- the drill %s", row->name);
 		drill = (struct drill){ .name = row->name, .dice = dice_for(plan.seed, row->name, 1), .log = "",
-			.is_second_form = (plan.seed / DRILLS + plan.seed % DRILLS) % 2 == 1,
+			.is_second_form = (plan.seed / 2 / DRILLS + plan.seed / 2 % DRILLS) % 2 == 1,
 			.user = client_new(text_of("user-%s", row->name), DRILL_ACCOUNT),
 			.admin = client_new(text_of("admin-%s", row->name), ACCOUNT_SYSTEM) };
 		stage_clear();
