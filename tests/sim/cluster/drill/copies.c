@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include "common/disk/foreign_store.h"
 #include "tests/sim/cluster/drill/drill.h"
 
 #define R3 "'num_replicas':3"
@@ -46,6 +47,7 @@ switch_to_natsd(void)
 	machine_of(s)->sync_ns = 100 * MS;
 	start(s);
 	await_log("n3 has~fetched~the~streams");
+	(void)files_like(s, FOREIGN_FETCHED_NAME);
 	confirm_text("the report of n3", front_report(s, QUERY_TOTALS, PATIENCE_NS), text_of("'consumers':1, 'messages':%u,", MESSAGES));
 	await_checkpoint(); /* the new copy is compared with the leader's meanwhile */
 	await_replicas("X");
@@ -133,7 +135,10 @@ put_after_start(const char *history, unsigned last)
 	await_checkpoint();
 }
 
-/* All disks are restored from a backup, except the streams of n3.  Its newer messages are kept, and never served. */
+/*
+ * All disks are restored from a backup, except the streams of n3.  Its copy is taken out of service, and kept.  If n3 catches
+ * up from a snapshot, only the comparison with the leader finds the difference, and the copy answers gets until then.
+ */
 void
 restore_all_but_one_store(void)
 {
@@ -159,6 +164,7 @@ restore_all_but_one_store(void)
 	start(s);
 	await_log("n3 is~set~aside");
 	client_connect(drill.user, s);
-	(void)api_soon("DIRECT.GET.X", "{'seq':2}", "new");
-	await_report(s, QUERY_TROUBLE, "'orphan':1");
+	for (unsigned i = 0; i < 20; i++)
+		(void)api("DIRECT.GET.X", "{'seq':2}", "new");
+	await_report(s, QUERY_TROUBLE | QUERY_TOTALS, "'orphan':1 'streams':1, !'messages':0,");
 }

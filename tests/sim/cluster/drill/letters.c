@@ -55,7 +55,7 @@ hand_receipt_on(void)
 	lead_from("STREAM", "DEAD", s);
 }
 
-/* Without a target the letter waits, until the consumer no longer asks for dead letters. */
+/* Without a target the letter waits, until a stream takes its subject again. */
 static void
 delete_target(void)
 {

@@ -3,8 +3,6 @@
  */
 #include "config.h"
 
-#include <inttypes.h>
-
 #include "tests/sim/cluster/drill/drill.h"
 
 #define R3 "'num_replicas':3"
@@ -54,13 +52,15 @@ start_on_volumes(void)
 #define BURST 8u
 #define BURST_BYTES (900 * KIB)
 
+/* The followers' reserves may have taken the first of them, but not the last. */
 static void
-check_acknowledged(struct request *const burst[BURST])
+check_burst(struct request *const burst[BURST])
 {
 	for (unsigned i = 0; i < BURST; i++)
 		if (succeeded(burst[i]->first))
-			(void)api_soon("STREAM.MSG.GET.X", text_of("{'seq':%" PRIu64 "}", reply_number(burst[i]->first, "seq")),
-			    text_of("'subject':'X.burst.%u'", i));
+			(void)api_soon("STREAM.MSG.GET.X", text_of("{'last_by_subj':'X.burst.%u'}", i), "");
+	confirm(!succeeded(burst[BURST - 1]->first), "the end of the burst is not acknowledged");
+	(void)api_soon("STREAM.MSG.GET.X", text_of("{'last_by_subj':'X.burst.%u'}", BURST - 1), "10037");
 }
 
 /*
@@ -77,6 +77,7 @@ block_raft_log(void)
 	start_on_volumes();
 	create("X", R3);
 	put_row((struct row_of_puts){ "X.stock", 1, 20, 1, 0, false });
+	put("X.stays", "", 21);
 	client_connect(drill.user, leader = leader_of("STREAM.INFO.X"));
 	await_checkpoint();
 	fill_disk(follower = other_than(leader, NULL));
@@ -92,7 +93,8 @@ block_raft_log(void)
 	free_disks();
 	(void)expect_soon(drill.user, "X.last", "Nats-Msg-Id: last|", "last", "");
 	await_replicas("X");
-	check_acknowledged(burst);
+	check_burst(burst);
+	(void)api("STREAM.MSG.GET.X", "{'last_by_subj':'X.stays'}", "'seq':21,");
 	confirm_text("the log", drill.log, "!Raft~log~cannot~be~written");
 }
 
@@ -121,7 +123,7 @@ crash_during_starts(struct program *raft, unsigned crashes)
 }
 
 /*
- * The natsd-js of n3 hangs, so the logs there keep all entries.  Each start of natsd-raft takes a journal segment from the
+ * The disk of natsd-js on n3 hangs, so the logs there keep all entries.  Each start of natsd-raft takes a journal segment from the
  * reserve, and a complete rewrite gives them back.  In the second form so many crashes follow that the reserve may run out.
  */
 void
@@ -148,6 +150,7 @@ crash_on_full_disk(void)
 		crash_during_starts(&s->programs[RAFT], MANY_CRASHES);
 	free_disks();
 	disk_faults_of(&s->programs[JS])->hung = false;
+	crash(s); /* so it applies the logs anew */
 	await_report(s, QUERY_TOTALS, text_of("'messages':%u,", STREAMS * MESSAGES));
 	server_stop(servers); /* so the majority needs the log of n3 */
 	(void)expect_soon(drill.user, "S0.last", "Nats-Msg-Id: last|", "last", text_of("'seq':%u", MESSAGES + 1));

@@ -91,6 +91,7 @@ shed_ids(void)
 	await_checkpoint();
 	*free_bytes = 16 * MIB;
 	restart(servers);
+	(void)state_soon("X", drill.is_second_form ? "'messages':2, 'first_seq':1," : "'messages':1,");
 	repeat_id((unsigned)seq - 1, "duplicate");
 	repeat_id(1, drill.is_second_form ? "'seq':1, duplicate" : "!duplicate");
 	repeat_id(2, "!duplicate");

@@ -6,6 +6,7 @@
 #include "tests/sim/cluster/drill/drill.h"
 
 #define R3 "'num_replicas':3"
+#define BEHIND_ARROW "\\u003e~" /* as JSON has it in "account > stream > consumer" */
 #define STUCK_CONSUMERS 20u /* more than a report lists */
 
 static void
@@ -16,7 +17,7 @@ await_problems(struct server *s, const char *words)
 
 /* ---- a single server ---- */
 
-/* A consumer at its max_ack_pending only waits until its acknowledgement is overdue. */
+/* A consumer at its max_ack_pending counts as waiting, and as held up once its acknowledgement is overdue. */
 static void
 hold_up_consumer(void)
 {
@@ -102,9 +103,9 @@ lose_replicas(struct server *leader, struct server *spare)
 	(void)api_soon("CONSUMER.MSG.NEXT.X.C", "{'batch':1,'expires':100000000}", "p1");
 	await_problems(leader, "'found':[] 'lagging':");
 	server_stop(last = other_than(leader, spare));
-	await_problems(leader, "'no_leader':3 the~JetStream~cluster e~C");
+	await_problems(leader, "'no_leader':3 the~JetStream~cluster " BEHIND_ARROW "C");
 	server_stop(leader);
-	await_problems(spare, "'stream_unreachable':1 e~X");
+	await_problems(spare, "'stream_unreachable':1 " BEHIND_ARROW "X");
 	start(leader);
 	start(follower);
 	start(last);

@@ -388,6 +388,8 @@ crash_in_erasure(void)
 	fail_on_ids(0);
 	(void)api_soon("STREAM.MSG.GET.X", text_of("{'seq':%u}", IDS - 2), "10037");
 	await_checkpoint();
+	restart(servers);
+	repeat_id(IDS - 2, "!duplicate");
 }
 
 /* The ids exceed their memory, so most of them are in tables on the disk, which can be made again from their log. */

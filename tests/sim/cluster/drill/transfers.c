@@ -131,7 +131,7 @@ interrupt_backups(void)
 	a = begin_backup("X", SMALL_WINDOW);
 	fiber_sleep(STALE_NS);
 	restart(servers);
-	finish_backup(&a, false, "500");
+	finish_backup(&a, false, "500 stopped");
 	a = begin_backup("X", SMALL_WINDOW);
 	delete_stream("X");
 	finish_backup(&a, true, "500 deleted");
@@ -250,7 +250,7 @@ damage_journal_in_restore(const struct archive *a)
 }
 
 static void
-restart_without_key(void)
+start_anew_without_key(void)
 {
 	stage_clear();
 	usual_sizes();
@@ -271,7 +271,7 @@ fail_restores(void)
 	break_restores(&a);
 	collide_with_restore(&a);
 	crash_in_restore(&a);
-	restart_without_key();
+	start_anew_without_key();
 	damage_journal_in_restore(&a);
 }
 
