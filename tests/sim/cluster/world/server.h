@@ -53,8 +53,8 @@ struct server {
 	bool is_lame;	     /* it is in lame duck mode, and takes no new clients */
 	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
 	bool had_failed_reads;
-	uint64_t incapable; /* of these, as it tells the others (common/message/capability.h) */
 	uint32_t account_without_js; /* at its next start; 0: none */
+	uint64_t incapable; /* of these, as it tells the others (common/message/capability.h) */
 	unsigned index, starts;
 	unsigned front_life; /* counts on through the starts of the server */
 	int accounts, memory_store, outbox;
