@@ -28,7 +28,8 @@
  *
  * Reading back tells torn from damaged: a commit that a later header calls durable is damaged, its
  * other records are used and the damage is reported; else it is the torn end, which nobody was
- * told of.  Nothing is shortened or written during it; new commits go to a new segment.
+ * told of.  No commit is changed by that.  New commits go to a new segment; on a full disk they follow
+ * the last commit if it is whole, so that a row of restarts takes no more space than its commits.
  */
 #ifndef COMMON_JOURNAL_H
 #define COMMON_JOURNAL_H
@@ -228,6 +229,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  * journal_bytes - of its files.  journal_faults - how many writes and syncs have failed, hidden or not.
  * journal_wipe - whatever is in the segments now is overwritten with zeros as soon as no writer needs it:
  *	something in them must not be read any more.  The number of this wish.
+ * journal_wipe_other_keys - the same for what has another key or none.  It must precede all records and other wishes.
  * journal_wiped - all wishes up to this number are done.
  * journal_wiping - a wish is not done yet.
  * journal_want_commit - the next run writes an empty commit, so that the last one before it is known
@@ -246,10 +248,11 @@ unsigned journal_free_segments(const struct journal *);
 void journal_use_last(struct journal *, bool);
 void journal_leave_free(struct journal *, uint64_t bytes);
 uint64_t journal_bytes(const struct journal *);
-/* The room in its unused files.  Each counts with the smallest size, since a restart wastes the rest of a segment. */
+/* The room in its unused files.  Each counts with the smallest size, since a restart may waste the rest of a segment. */
 uint64_t journal_spare_bytes(const struct journal *);
 unsigned journal_faults(const struct journal *);
 uint64_t journal_wipe(struct journal *);
+void journal_wipe_other_keys(struct journal *);
 uint64_t journal_wiped(const struct journal *);
 bool journal_wiping(const struct journal *);
 void journal_want_commit(struct journal *);

@@ -40,10 +40,34 @@ disk_is_full(const struct journal *j)
 	return (disk_space(j->disk, j->dir, &room) == 0 && room < segment_size_for(j, 0));
 }
 
+static uint64_t
+random_nonzero(void)
+{
+	uint64_t n = 0;
+
+	while (n == 0)
+		if (getrandom(&n, sizeof(n), 0) != sizeof(n))
+			n = 0;
+	return (n);
+}
+
+/*
+ * A power cut may keep the commits of a new segment and lose its header.  Its serial is then unknown, and a segment that got
+ * it again would bring those commits back.  So each opening skips a random number of serials.
+ */
+static void
+choose_numbers(struct journal *j)
+{
+	if (j->id == 0)
+		j->id = random_nonzero();
+	j->serial += (uint32_t)random_nonzero();
+}
+
 struct journal *
 journal_open(struct disk *disk, int dir, const struct journal_options *options,
     const struct journal_replay *replay, struct err *err)
 {
+	struct journal_tail tail;
 	struct journal *j;
 
 	if (!options_good(options)) {
@@ -67,15 +91,16 @@ journal_open(struct disk *disk, int dir, const struct journal_options *options,
 	j->bell = DOORBELL_NONE;
 	pthread_mutex_init(&j->error_lock, NULL);
 	j->witness = -1;
-	if ((options->witnessed && witness_read(j, err) != 0) || journal_scan(j, replay, err) != 0) {
+	if ((options->witnessed && witness_read(j, err) != 0) || journal_scan(j, replay, &tail, err) != 0) {
 		journal_free(j);
 		return (NULL);
 	}
-	while (j->id == 0 && !options->read_only)
-		if (getrandom(&j->id, sizeof(j->id), 0) != sizeof(j->id))
-			j->id = 0;
+	if (!options->read_only)
+		choose_numbers(j);
 	j->no_room = disk_is_full(j);
 	j->size = j->no_room ? segment_size_for(j, 0) : size_found(j);
+	if (j->no_room && tail.segment != NULL)
+		segment_continue(j, &tail);
 	segment_count_free(j);
 	return (j);
 }

@@ -31,7 +31,7 @@ struct segment {
 	enum segment_state state;
 	uint64_t wipe; /* to be overwritten once it is free, since this wish; 0: not */
 	bool head_due; /* active: its header goes with the first commit */
-	bool ours;     /* it was begun since the journal was opened */
+	bool ours;     /* it was begun or continued since the journal was opened */
 	uint32_t slot;
 	int handle;
 	uint64_t bytes;
@@ -43,6 +43,13 @@ struct segment {
 
 struct segment_head {
 	uint64_t id, serial, first, released, bytes;
+};
+
+/* The place behind the last commit that the opening has found. */
+struct journal_tail {
+	struct segment *segment; /* NULL: no commit may follow there */
+	uint64_t at, record_link;
+	uint8_t page[DISK_PAGE]; /* what precedes `at` in its page */
 };
 
 struct commit_head {
@@ -150,6 +157,7 @@ struct journal {
 	_Atomic uint64_t leave_free;
 	_Atomic bool mark, trim, give_space, frugal, use_last, upkeep;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
+	_Atomic bool first_wipe_is_for_keys;
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */
 	struct err error;
@@ -235,6 +243,8 @@ int segment_append(struct journal *, struct iovec *, int n);
 uint32_t segment_size_for(const struct journal *, uint64_t n);
 /* segment_next - a segment for commit `first`, of n bytes, becomes active; -1: none, or no space. */
 int segment_next(struct journal *, uint64_t first, uint64_t n, struct err *);
+/* segment_continue - the segment of the tail becomes active again, if its rest is small and can be cleared. */
+void segment_continue(struct journal *, const struct journal_tail *);
 /* segment_prepare - a step towards one that is ready, filled with zeros; false: none was needed or possible. */
 bool segment_prepare(struct journal *);
 /* segment_shrink - to the smallest size.  true: a commit is needed before larger ones can go. */
@@ -260,8 +270,8 @@ int segment_replace(struct journal *, struct segment *, const uint8_t *, size_t 
 int repair_begin(struct journal *);
 int repair_finish(struct journal *, struct err *);
 
-/* journal_scan.c: fills the segments, the numbers and the id. */
-int journal_scan(struct journal *, const struct journal_replay *, struct err *);
+/* journal_scan.c: fills the segments, the numbers, the id and the tail. */
+int journal_scan(struct journal *, const struct journal_replay *, struct journal_tail *, struct err *);
 
 /* journal_thread.c */
 void journal_thread_stop(struct journal *);

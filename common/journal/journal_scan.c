@@ -44,6 +44,7 @@ struct scan {
 	uint64_t link; /* check of the record before */
 	uint64_t commit_before, commit_check;
 	struct body body;
+	uint64_t end; /* in the segment visited last: behind its last commit; 0: the segment has a gap or another key */
 };
 
 static void __attribute__((format(printf, 3, 4)))
@@ -583,6 +584,12 @@ commit_visit(struct scan *s, const struct segment *g, uint64_t at, const struct 
 	return (0);
 }
 
+static bool
+has_present_key(const struct journal *j, const struct commit_head *c)
+{
+	return (c->records == 0 || c->key == (j->coding.keys.cipher == CIPHER_NONE ? 0 : j->coding.keys.list[0].id));
+}
+
 static int
 segment_visit(struct scan *s, const struct segment *g, uint64_t limit)
 {
@@ -591,6 +598,7 @@ segment_visit(struct scan *s, const struct segment *g, uint64_t limit)
 
 	s->link = 0;
 	s->link_known = true;
+	s->end = pos;
 	while (!s->ended && pos < s->bytes) {
 		at = header_find(s, g, pos, &c);
 		if (at > pos && s->expected <= s->durable && s->expected < limit &&
@@ -601,6 +609,7 @@ segment_visit(struct scan *s, const struct segment *g, uint64_t limit)
 		if (c.number < limit && commit_visit(s, g, at, &c) != 0)
 			return (-1);
 		pos = at + journal_pad(c.bytes, JOURNAL_SECTOR);
+		s->end = s->end == at && has_present_key(s->j, &c) ? pos : 0;
 	}
 	return (0);
 }
@@ -621,6 +630,20 @@ segments_visit(struct scan *s, unsigned used)
 		s->expected = s->durable + 1;
 	}
 	return (0);
+}
+
+/* A torn end is never overwritten: its headers may be the only ones that say what is released. */
+static void
+tail_find(const struct scan *s, unsigned used, struct journal_tail *tail)
+{
+	size_t before = (size_t)(s->end % DISK_PAGE);
+
+	if (s->ended || s->damage || s->end <= JOURNAL_SECTOR || s->end > s->bytes)
+		return;
+	tail->segment = &s->j->segments[used - 1];
+	tail->at = s->end;
+	tail->record_link = s->link;
+	memcpy(tail->page, s->data + s->end - before, before);
 }
 
 /* What was handed out must not vanish in the next power cut: it may be in the page cache only. */
@@ -655,12 +678,13 @@ segments_settle(struct scan *s, unsigned used)
 }
 
 int
-journal_scan(struct journal *j, const struct journal_replay *replay, struct err *err)
+journal_scan(struct journal *j, const struct journal_replay *replay, struct journal_tail *tail, struct err *err)
 {
 	struct scan s = { .j = j, .replay = replay, .err = err };
 	unsigned used = 0;
 	int result = segments_find(&s);
 
+	*tail = (struct journal_tail){ .segment = NULL };
 	if (result == 0)
 		used = segments_order(&s);
 	if (result == 0)
@@ -678,8 +702,10 @@ journal_scan(struct journal *j, const struct journal_replay *replay, struct err 
 		j->serial = used > 0 ? j->segments[used - 1].serial : 0;
 		atomic_store(&j->synced, j->number);
 		atomic_store(&j->released, s.released);
-		if (!j->options.read_only)
-			result = segments_settle(&s, used);
+	}
+	if (result == 0 && !j->options.read_only) {
+		tail_find(&s, used, tail);
+		result = segments_settle(&s, used);
 	}
 	free(s.data);
 	return (result);

@@ -593,6 +593,33 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 	return (0);
 }
 
+/*
+ * The rest may hold sectors of a commit whose header was never written.  They would verify as parts of the next commit,
+ * so they are cleared first.
+ */
+void
+segment_continue(struct journal *j, const struct journal_tail *tail)
+{
+	struct segment *s = tail->segment;
+	uint64_t rest = s->bytes - tail->at;
+	struct iovec room[3] = { [1] = disk_part(zeros, (size_t)MIN(rest, FILL_BYTES)) };
+
+	if (s->state != SEGMENT_FULL || rest == 0 || rest > FILL_BYTES)
+		return;
+	j->active = s;
+	j->at = tail->at;
+	memcpy(j->page, tail->page, sizeof(j->page));
+	if (segment_append(j, room + 1, 1) != 0 || disk_sync(j->disk, s->handle) != 0) {
+		j->active = NULL;
+		return;
+	}
+	memcpy(j->page, tail->page, sizeof(j->page));
+	j->record_link = tail->record_link;
+	s->state = SEGMENT_ACTIVE;
+	s->ours = true;
+	s->zeros = rest;
+}
+
 void
 segment_broken(struct journal *j)
 {
@@ -636,15 +663,19 @@ segment_wipe_free(struct journal *j)
 void
 segment_wipe_all(struct journal *j)
 {
+	const struct segment *spared;
+
 	j->wipe_seen = atomic_load(&j->wipe);
+	/* A segment is continued only if it has no other key. */
+	spared = j->wipe_seen == 1 && atomic_load(&j->first_wipe_is_for_keys) ? j->active : NULL;
 	for (unsigned i = 0; i < j->segment_count; i++) {
 		struct segment *s = &j->segments[i];
 
-		if (s->state != SEGMENT_NONE && s->state != SEGMENT_ALIEN && s->wipe == 0)
+		if (s->state != SEGMENT_NONE && s->state != SEGMENT_ALIEN && s->wipe == 0 && s != spared)
 			s->wipe = j->wipe_seen;
 	}
 	/* The next commit goes elsewhere, so that this one becomes free. */
-	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE)
+	if (j->active != spared && j->active->state == SEGMENT_ACTIVE)
 		j->active->state = j->active->last != 0 ? SEGMENT_FULL : SEGMENT_FREE;
 	segment_wipe_free(j);
 }

@@ -1,6 +1,8 @@
 /* The queries and requests to a journal that are safe from any thread. */
 #include "config.h"
 
+#include <assert.h>
+
 #include "common/journal/journal_priv.h"
 
 uint64_t
@@ -52,6 +54,14 @@ journal_wipe(struct journal *j)
 
 	journal_want_commit(j);
 	return (wish);
+}
+
+void
+journal_wipe_other_keys(struct journal *j)
+{
+	assert(atomic_load(&j->wipe) == 0);
+	atomic_store(&j->first_wipe_is_for_keys, true);
+	(void)journal_wipe(j);
 }
 
 uint64_t

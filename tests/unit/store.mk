@@ -11,7 +11,7 @@ STORE_TEST_LIBS = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(
 
 # The one that takes longest begins first.
 STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_disk tests/unit/natsd-js/test_store_journal_faults \
-	tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_direct \
+	tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_journal_restarts tests/unit/natsd-js/test_store_direct \
 	tests/unit/natsd-js/test_store_parts tests/unit/natsd-js/test_store_damage tests/unit/natsd-js/test_store_refused tests/unit/natsd-js/test_store_tool \
 	tests/unit/natsd-js/test_store_oom tests/unit/natsd-js/test_store_care tests/unit/natsd-js/test_store_large \
 	tests/unit/natsd-js/test_store_faults tests/unit/natsd-js/test_store_index tests/unit/natsd-js/test_store_snapshot tests/unit/natsd-js/test_store_restore \
@@ -49,6 +49,9 @@ tests_unit_natsd_js_test_store_journal_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_journal_faults_SOURCES = tests/unit/natsd-js/test_store_journal_faults.c tests/unit/seed.h \
 	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
 tests_unit_natsd_js_test_store_journal_faults_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_journal_restarts_SOURCES = tests/unit/natsd-js/test_store_journal_restarts.c tests/unit/seed.h \
+	tests/unit/natsd-js/journal_rig.h tests/unit/natsd-js/journal_rig.c
+tests_unit_natsd_js_test_store_journal_restarts_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_model_SOURCES = tests/unit/natsd-js/test_store_model.c tests/unit/natsd-js/store_model.h \
 	tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_model.c tests/unit/seed.h

@@ -19,7 +19,7 @@ MODEL, DAMAGE, CARE = "test_store_model", "test_store_damage", "test_store_care"
 LARGE, FAULTS = "test_store_large", "test_store_faults"
 SNAPSHOT, RESTORE = "test_store_snapshot", "test_store_restore"
 CODING, CODED, SEALED = "test_store_coding", "test_store_coded", "test_store_sealed"
-OPEN = "test_store_open_commit"
+OPEN, RESTARTS = "test_store_open_commit", "test_store_journal_restarts"
 MUTANTS = [
     ("nonce used again", "common/crypto/coding.c", "if (coding_chance(out, CODING_NONCE) != 0 ||", "if (memset(out, 7, CODING_NONCE) == NULL ||", [CODING]),
     ("salt ignored", "common/crypto/coding.c", "(struct str){ (const char *)salt, CODING_SALT }, STR(", "(struct str){ (const char *)salt, 0 }, STR(", [CODING]),
@@ -41,6 +41,11 @@ MUTANTS = [
      "if (j->options.policy == JOURNAL_DURABLE && disk_sync(j->disk, j->active->handle) != 0)", "if (false)", [*JOURNAL]),
     ("sync retried on the same file", "common/journal/journal.c",
      'return (broken(j, "sync", err));\n\tj->active->head_due', "return (-1);\n\tj->active->head_due", [*JOURNAL, MODEL]),
+    ("a serial is used again", "common/journal/journal_open.c", "j->serial += (uint32_t)random_nonzero();", "", [RESTARTS]),
+    ("a full disk continues no segment", "common/journal/journal_open.c", "if (j->no_room && tail.segment", "if (false && tail.segment", [RESTARTS]),
+    ("a continued segment is not cleared", "common/journal/journal_segment.c", "segment_append(j, room + 1, 1) != 0", "room[1].iov_len == 0", [RESTARTS]),
+    ("a continued page loses its start", "common/journal/journal_scan.c", "s->end - before, before);", "s->end - before, 0);", [RESTARTS]),
+    ("a torn end is continued", "common/journal/journal_scan.c", "if (s->ended || s->damage ||", "if (s->damage ||", [RESTARTS]),
     ("void commits count", "common/journal/journal_scan.c", "uint64_t first = UINT64_MAX;", "return (UINT64_MAX); uint64_t first = 0;",
      [*JOURNAL]),
     ("torn commit counts", "common/journal/journal_scan.c", "if (c->number > s->durable && !(commit_is_whole(s, g, at, c) && commit_holds(s, g, at, c))) {",

@@ -21,16 +21,24 @@ store_is_coded(void)
 }
 
 static inline bool
+store_coding_is(const char *name)
+{
+	const char *coding = getenv("NATSD_CODING");
+
+	return (coding != NULL && strcmp(coding, name) == 0);
+}
+
+static inline bool
 store_is_packed(void)
 {
-	return (store_is_coded() && strcmp(getenv("NATSD_CODING"), "aes") != 0);
+	return (store_is_coded() && !store_coding_is("aes"));
 }
 
 /* Each life with another key wipes the journal, and makes more files than the disk in memory has. */
 static inline bool
 store_coding_changes(void)
 {
-	return (store_is_coded() && strcmp(getenv("NATSD_CODING"), "change") == 0);
+	return (store_coding_is("change"));
 }
 
 static inline void

@@ -321,6 +321,7 @@ keep_copy(void *arg, struct disk *d)
 	kills->disks[kills->count++] = disk_memory_copy(d);
 }
 
+/* _i: the disk is full. */
 START_TEST(a_kill_in_the_first_encryption_leaves_no_plaintext)
 {
 	struct kills kills = { .count = 0 };
@@ -330,6 +331,8 @@ START_TEST(a_kill_in_the_first_encryption_leaves_no_plaintext)
 		append(g, STR("secret"));
 	close_server(server);
 	ck_assert_int_eq(coding_keys_configure(&keys, "aes", "key", "", NULL), 0);
+	if (_i != 0)
+		disk_memory_set_capacity(disk, 0);
 	disk_memory_on_change(disk, keep_copy, &kills);
 	server = open_on(disk);
 	finish_encryption();
@@ -508,7 +511,7 @@ UNIT_MAIN("log",
 	tcase_add_test(tc, damage_leaves_a_prefix_in_doubt);
 	tcase_add_test(tc, damage_of_the_last_commit_is_no_torn_write);
 	tcase_add_test(tc, the_log_is_encrypted);
-	tcase_add_test(tc, a_kill_in_the_first_encryption_leaves_no_plaintext);
+	tcase_add_loop_test(tc, a_kill_in_the_first_encryption_leaves_no_plaintext, 0, 2);
 	tcase_add_test(tc, an_orderly_restart_wipes_only_for_another_key);
 	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
 	tcase_add_loop_test(tc, version_1_opens, 0, 2);

@@ -103,8 +103,7 @@ block_raft_log(void)
 #define STREAMS 3u
 #define MESSAGES 4u
 #define MESSAGE_BYTES (50 * KIB)
-#define FEW_CRASHES 8u
-#define MANY_CRASHES 30u
+#define CRASHES 30u /* so many journal segments would not fit into the reserve */
 #define SYNC_NS (50 * MS)
 
 /* Each start rewrites the journal, or continues the rewrite that the last crash has interrupted. */
@@ -122,10 +121,7 @@ crash_during_starts(struct program *raft, unsigned crashes)
 	await_checkpoint();
 }
 
-/*
- * The disk of natsd-js on n3 hangs, so the logs there keep all entries.  Each start of natsd-raft takes a journal segment from the
- * reserve, and a complete rewrite gives them back.  In the second form so many crashes follow that the reserve may run out.
- */
+/* The disk of natsd-js on n3 hangs, so the logs there keep all entries.  The second form has a second row of crashes. */
 void
 crash_on_full_disk(void)
 {
@@ -143,11 +139,10 @@ crash_on_full_disk(void)
 		put_row((struct row_of_puts){ text_of("S%u", i), 1, MESSAGES, 1, MESSAGE_BYTES, false });
 	fiber_sleep(STALE_NS);
 	fill_disk(s);
-	for (unsigned round = 0; round < 3; round++)
-		crash_during_starts(&s->programs[RAFT], FEW_CRASHES);
-	confirm_text("the log", drill.log, "!Raft~log~cannot~be~written");
+	crash_during_starts(&s->programs[RAFT], CRASHES);
 	if (drill.is_second_form)
-		crash_during_starts(&s->programs[RAFT], MANY_CRASHES);
+		crash_during_starts(&s->programs[RAFT], 2 * CRASHES);
+	confirm_text("the log", drill.log, "!Raft~log~cannot~be~written");
 	free_disks();
 	disk_faults_of(&s->programs[JS])->hung = false;
 	crash(s); /* so it applies the logs anew */
