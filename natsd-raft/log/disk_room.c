@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "common/reserve/reserve.h"
 #include "natsd-raft/log/store_priv.h"
 
 uint64_t
@@ -27,7 +26,7 @@ small_segment(const struct raft_store *s)
 static uint64_t
 owned_room(const struct raft_store *s)
 {
-	return (reserve_status(s->reserve.disk).free + journal_spare_bytes(s->spool.journal));
+	return (log_reserve_status(&s->reserve).free + journal_spare_bytes(s->spool.journal));
 }
 
 /* Whether free space, the reserve and free segments can together take so many bytes.  The journal keeps one segment spare. */
@@ -87,10 +86,10 @@ room_runs_out(const struct raft_store *s, uint64_t generation_bytes)
 
 /* The bytes of the reserve that are available for new entries.  The present size of the Raft logs
  * is deducted, since on a full disk the journal's next compaction copies them into the reserve. */
-static uint64_t
-reserve_left(const struct raft_store *s)
+uint64_t
+room_in_reserve(const struct raft_store *s)
 {
-	struct reserve_status status = reserve_status(s->reserve.disk);
+	struct reserve_status status = log_reserve_status(&s->reserve);
 
 	return (MIN(status.free, status.bytes - MIN(room_held_bytes(s) + small_segment(s), status.bytes)));
 }
@@ -101,12 +100,12 @@ raft_store_measure(struct raft_store *s)
 	if (disk_space(s->reserve.disk, DISK_ROOT, &s->host->free_bytes) != 0)
 		s->host->free_bytes = UINT64_MAX;
 	s->host->reserve_grows = log_reserve_will_grow(&s->reserve, room_held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes);
-	s->host->reserve_bytes = reserve_left(s);
+	s->host->reserve_bytes = room_in_reserve(s);
 	s->spool.is_cramped = s->host->free_bytes < room_held_bytes(s) + s->options.segment_bytes;
 }
 
 bool
 raft_store_uses_reserve(struct raft_store *s)
 {
-	return (reserve_status(s->reserve.disk).used > 0);
+	return (log_reserve_status(&s->reserve).used > 0);
 }

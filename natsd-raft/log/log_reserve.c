@@ -4,7 +4,6 @@
 
 #include "common/base/must.h"
 #include "common/message/group_frame.h"
-#include "common/reserve/reserve.h"
 #include "natsd-raft/log/log_reserve.h"
 
 /* Smallest size of the reserve: room for a few small journal segments and for the Raft logs'
@@ -25,6 +24,19 @@ log_reserve_open(struct log_reserve *r, struct disk *below, struct err *e)
 	return (reserve_open(r->disk, DISK_ROOT, &(struct reserve_options){ .guard = JOURNAL_WITNESS }, e));
 }
 
+struct reserve_status
+log_reserve_status(const struct log_reserve *r)
+{
+	struct reserve_status status = reserve_status(r->disk);
+	uint64_t wanted = r->wanted;
+
+	if (status.used == 0 && wanted != 0 && wanted < status.bytes) {
+		status.free -= MIN(status.bytes - wanted, status.free);
+		status.bytes = wanted;
+	}
+	return (status);
+}
+
 /* The wanted size of the reserve, for Raft logs of `held_bytes` in total.  It should hold two full
  * copies of the logs, and the records written between the two.  It grows only up to 1/FREE_PART of
  * the free space. */
@@ -41,7 +53,7 @@ size_for(uint64_t held_bytes, uint64_t present_size, uint64_t free_bytes)
 bool
 log_reserve_will_grow(struct log_reserve *r, uint64_t held_bytes, uint64_t free_bytes)
 {
-	struct reserve_status status = reserve_status(r->disk);
+	struct reserve_status status = log_reserve_status(r);
 	uint64_t bytes = size_for(held_bytes, status.bytes, free_bytes);
 
 	return (status.used == 0 && !r->resize_failed && bytes > status.bytes && bytes - status.bytes <= free_bytes);
@@ -58,7 +70,7 @@ log_reserve_wants_work(struct log_reserve *r, uint64_t held_bytes, uint64_t free
 	if (now_ms < r->work_at && !log_reserve_will_grow(r, held_bytes, free_bytes))
 		return (false);
 	bytes = size_for(r->peak, status.bytes, free_bytes);
-	r->wanted = is_review ? bytes : MAX(bytes, status.bytes);
+	r->wanted = is_review ? bytes : MAX(bytes, log_reserve_status(r).bytes);
 	if (is_review) {
 		r->review_at = now_ms + REVIEW_MS;
 		r->peak = held_bytes;

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 
 #include "common/journal/journal.h"
+#include "common/reserve/reserve.h"
 
 struct log_reserve {
 	/* The disk that the journal uses: it wraps the real one, and diverts writes to the reserve
@@ -33,6 +34,9 @@ struct log_reserve {
  * log_reserve_open - opens the reserve on the disk `below`, which the caller still owns.  Returns
  * -1 on error; call log_reserve_free even then.
  *
+ * log_reserve_status - the reserve's size and usage, without the part that the journal's thread is
+ * about to give back: another program may take that at any moment.
+ *
  * log_reserve_will_grow - whether the reserve is too small for the logs, and is expected to grow
  * soon.
  *
@@ -43,6 +47,7 @@ struct log_reserve {
  * if it holds none, resizes it.
  */
 int log_reserve_open(struct log_reserve *, struct disk *below, struct err *);
+struct reserve_status log_reserve_status(const struct log_reserve *);
 bool log_reserve_will_grow(struct log_reserve *, uint64_t held_bytes, uint64_t free_bytes);
 bool log_reserve_wants_work(struct log_reserve *, uint64_t held_bytes, uint64_t free_bytes, int64_t now_ms);
 void log_reserve_work(void *log_reserve);

@@ -249,8 +249,11 @@ raft_store_submit(struct raft_store *s)
 	if (review && !s->spool.is_cramped)
 		journal_trim(s->spool.journal);
 	journal_be_frugal(s->spool.journal, room_is_crowded(s) && !s->spool.is_cramped);
-	if (log_reserve_wants_work(&s->reserve, room_held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes, s->host->now))
+	if (log_reserve_wants_work(&s->reserve, room_held_bytes(s) + s->host->backlog_bytes, s->host->free_bytes, s->host->now)) {
+		/* If the reserve is about to shrink, its new size limits the unsynced entries from now on. */
+		s->host->reserve_bytes = room_in_reserve(s);
 		journal_want_upkeep(s->spool.journal);
+	}
 	if (s->generation.has_ended && (generation_is_due(s) || (review && is_oversized(s))) && room_to_rewrite(s))
 		begin_generation(s);
 	if (!s->generation.has_ended)
@@ -356,7 +359,7 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 	 * because it skips those segments. */
 	s->key_id = options->keys != NULL && options->keys->count > 0 ? coding_keys_id(options->keys) : 0;
 	if (s->key_id != 0 && s->key_id != s->wiped_key_id)
-		(void)journal_wipe(s->spool.journal);
+		journal_wipe_other_keys(s->spool.journal);
 	begin_writing(s, &found);
 	replay_outcome_free(&found);
 	return (s);

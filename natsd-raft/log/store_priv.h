@@ -89,6 +89,7 @@ uint64_t room_held_bytes(const struct raft_store *); /* the size of a full copy 
 /* Whether the journal is large compared with the free space.  It should then shrink, because the
  * streams' space was granted on the assumption of a small journal. */
 bool room_is_crowded(const struct raft_store *);
+uint64_t room_in_reserve(const struct raft_store *); /* the bytes of the reserve that new entries may take */
 bool room_to_rewrite(const struct raft_store *); /* a rewrite of all groups may begin */
 /* Whether the disk has room to finish an interrupted rewrite of all Raft logs, which has
  * `missing_bytes` left to write. */

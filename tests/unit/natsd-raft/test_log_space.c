@@ -6,7 +6,8 @@
 #include "config.h"
 
 #include "common/base/log.h"
-#include "natsd-raft/log/store.h"
+#include "common/reserve/reserve.h"
+#include "natsd-raft/log/store_priv.h"
 #include "tests/support/disk_memory.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
@@ -261,6 +262,44 @@ START_TEST(a_purge_commits_after_any_kill)
 }
 END_TEST
 
+/* Lets the reserve grow for a long log, compacts that, and returns in the turn in which the reserve shrinks. */
+static void
+shrink_reserve(void)
+{
+	uint64_t size;
+
+	for (unsigned n = 2 + seed_below(&seed, 8); n > 0; n--)
+		ck_assert(append(ENTRY_MOST));
+	raft_compact(group, group->commit, STR(""));
+	size = reserve_status(store->reserve.disk).bytes;
+	ck_assert_uint_gt(size, GROUP_RESERVE_BYTES);
+	for (int i = 0; reserve_status(store->reserve.disk).bytes >= size; i++) {
+		ck_assert_int_lt(i, 2000);
+		turn();
+	}
+}
+
+/* The burst arrives before the disk is measured again, so only the reserve's size limits it. */
+START_TEST(a_burst_fits_a_reserve_that_has_just_shrunk)
+{
+	struct err e;
+
+	begin((uint64_t)_i);
+	shrink_reserve();
+	disk_memory_set_capacity(disk, 0);
+	for (size_t bytes = ENTRY_MOST >> seed_below(&seed, 3), sum = 0; sum < 8 * ENTRY_MOST; sum += bytes) {
+		(void)raft_propose(group, &(struct wire_item){ ITEM_NORMAL, payload(bytes) });
+		(void)raft_flush(host);
+	}
+	for (int i = 0; i < 50; i++)
+		turn();
+	ck_assert_msg(!raft_store_error(store, &e), "%s", e.text);
+	ck_assert(append(100));
+	stop();
+	disk_free(disk);
+}
+END_TEST
+
 /* Runs the log alone, until the planned kill or until it has nothing more to write. */
 static void
 start_without_groups(void)
@@ -290,7 +329,32 @@ START_TEST(an_interrupted_rewrite_is_finished)
 }
 END_TEST
 
+/* _i: bit 0, the log is encrypted.  No start lasts until its rewrite is complete. */
+START_TEST(a_row_of_crashes_leaves_the_reserve)
+{
+	static struct coding_keys keys = { .cipher = CIPHER_AES };
+
+	ck_assert_int_eq(coding_keys_add(&keys, STR("secret"), NULL), 0);
+	options.keys = (_i & 1) != 0 ? &keys : NULL;
+	begin((uint64_t)_i);
+	ck_assert(append(ENTRY_MOST / 4));
+	disk_memory_set_capacity(disk, 0);
+	for (int i = 0; i < 100; i++) {
+		raft_store_free(store);
+		raft_host_free(host);
+		open_log();
+	}
+	stop();
+	start();
+	ck_assert(append(100));
+	stop();
+	disk_free(disk);
+}
+END_TEST
+
 UNIT_MAIN("log_space",
+	tcase_add_loop_test(tc, a_row_of_crashes_leaves_the_reserve, 0, 4);
 	tcase_add_test(tc, a_purge_commits_after_any_kill);
+	tcase_add_loop_test(tc, a_burst_fits_a_reserve_that_has_just_shrunk, 0, 10);
 	tcase_add_loop_test(tc, an_interrupted_rewrite_is_finished, 0, 10);
 )
