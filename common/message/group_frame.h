@@ -270,6 +270,8 @@ enum group_state { /* bits */
 	/* This server's election needed members that may have lost entries, so its log may lack
 	 * committed ones. */
 	GROUP_ELECTED_IN_DOUBT = 8192,
+	/* A log in memory has lost its leader during a refill.  The next OPEN makes it empty again, unless a leader comes first. */
+	GROUP_STRANDED = 16384,
 };
 #define GROUP_BLOCKED_TEXT "no majority has disk space for data that may have been acknowledged; " \
 	"start the absent servers, or free space on the full ones, for example by deleting a stream"

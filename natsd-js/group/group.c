@@ -500,12 +500,13 @@ static void
 take_status(struct group *g, const struct frame_group *f)
 {
 	struct group_status st;
-	bool new_term;
+	bool new_term, has_new_log; /* the other members have begun one */
 
 	if (group_status_decode(f->data, &st) != 0)
 		fatal("natsd-raft sent a malformed status");
-	if ((st.state & (GROUP_DIVERGED | GROUP_FAILED)) == GROUP_DIVERGED) { /* the members have begun a new log */
+	if ((has_new_log = (st.state & (GROUP_DIVERGED | GROUP_FAILED)) == GROUP_DIVERGED))
 		expect_log_from_start(g);
+	if (has_new_log || (st.state & GROUP_STRANDED) != 0) {
 		take_new_id(g);
 		send_open(g);
 		return;

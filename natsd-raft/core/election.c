@@ -91,6 +91,12 @@ raft_log_is_expendable(const struct raft *g)
 	return (g->history.abandoned || (g->mode.in_memory && g->log.last.index > 0 && (g->diverged || !log_can_win(g))));
 }
 
+bool
+raft_log_is_stranded(const struct raft *g)
+{
+	return (g->mode.in_memory && g->leader == 0 && g->log.last.index < g->floor);
+}
+
 static bool
 may_campaign(const struct raft *g)
 {

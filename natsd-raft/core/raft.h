@@ -490,6 +490,13 @@ void raft_assign(struct raft *, const struct wire_members *);
 bool raft_log_is_expendable(const struct raft *);
 
 /*
+ * raft_log_is_stranded - whether a log in memory has lost its leader during a refill.  It cannot win an election, and no other
+ * member may be left to campaign.  raft_forget and raft_create make it empty again, without raft_stop.  The member's vote keeps its
+ * weight, since no commit has relied on the discarded entries.
+ */
+bool raft_log_is_stranded(const struct raft *);
+
+/*
  * raft_note_copy - this server's copy of the stream has applied an entry of that term.  If its log
  * in memory is lost, it makes a candidate with an older log remove the entries above its own commit
  * index.  A later leader may have replaced those.  Any that were committed are in the copy, and

@@ -207,7 +207,7 @@ raft_restore(struct raft *g, uint16_t type, struct str record)
 void
 raft_forget(struct raft *g)
 {
-	g->commit = g->saved_commit = 0;
+	g->commit = g->saved_commit = g->floor = 0;
 	entries_reset(g, (struct wire_point){ 0, 0 });
 	snapshot_drop(g);
 	compaction_forget(g);

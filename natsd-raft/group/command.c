@@ -31,6 +31,8 @@ find_or_create(struct groups *gs, const struct group_open *o)
 			joining = true;
 		raft_stop(old->raft);
 		raft_forget(old->raft);
+	} else if (old != NULL && raft_log_is_stranded(old->raft)) {
+		raft_forget(old->raft);
 	}
 	read_ids(o->peers, &members);
 	if (joining)

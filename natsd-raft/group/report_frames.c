@@ -96,6 +96,8 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_FAILED;
 	if (r->diverged)
 		state |= GROUP_DIVERGED;
+	if (raft_log_is_stranded(r))
+		state |= GROUP_STRANDED;
 	if (r->doubt)
 		state |= GROUP_IN_DOUBT;
 	if (r->role == RAFT_LEADER && r->election.won_in_doubt)

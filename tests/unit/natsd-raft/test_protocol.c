@@ -81,12 +81,17 @@ expect(const char *subject, struct str payload)
 	return (sent[sent_seen++].reply);
 }
 
+static struct wire_members
+all_members(void)
+{
+	return ((struct wire_members){ .size = 3, .count = 3, .ids = { peer_of_text(STR(N1)), peer_of_text(STR(N2)), peer_of_text(STR(N3)) } });
+}
+
 static void
 setup(void)
 {
 	static const struct raft_env env = { on_send, on_write, on_changed, NULL, NULL, NULL };
-	struct wire_members members = {
-	    .size = 3, .count = 3, .ids = {peer_of_text(STR(N1)), peer_of_text(STR(N2)), peer_of_text(STR(N3))}};
+	struct wire_members members = all_members();
 
 	group = raft_new(raft_host_new(&env, NULL, STR("n1"), 1, 1000), STR("G"), NULL);
 	raft_create(group, &members, false);
@@ -279,6 +284,46 @@ START_TEST(a_follower_catches_up)
 }
 END_TEST
 
+/* The log was lost in term 0.  n2 leads in term 6, begins to refill it, and falls silent. */
+static void
+interrupt_refill(bool in_memory, bool sends_snapshot)
+{
+	const char *inbox;
+
+	raft_set_mode(group, (struct raft_mode){ .in_memory = in_memory });
+	group->doubt = true;
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\6", "\7", "\5", "\7", "\0") "\0"));
+	inbox = expect(INBOX, STR(ACK("\0", "\0", N1, "\0")));
+	if (sends_snapshot)
+		receive(inbox, INBOX, STR(APPEND(N2, "\6", "\7", "\5", "\5", "\2") SNAPSHOT MEMBERS "\0"));
+	ck_assert(!raft_log_is_stranded(group));
+	for (int i = 0; i < 100 && group->leader != 0; i++)
+		pass(200);
+	ck_assert_uint_eq(group->leader, 0);
+}
+
+START_TEST(only_a_log_in_memory_is_stranded_by_an_interrupted_refill)
+{
+	interrupt_refill(_i % 2, _i / 2);
+	ck_assert_int_eq(raft_log_is_stranded(group), _i % 2);
+}
+END_TEST
+
+START_TEST(a_stranded_log_that_starts_again_campaigns_and_keeps_its_vote)
+{
+	struct wire_members members = all_members();
+
+	interrupt_refill(true, _i);
+	raft_forget(group);
+	raft_create(group, &members, true);
+	pass(2000);
+	expect("$NRG.V.G", STR(U64("\0") U64("\0") U64("\0") N1));
+	receive("$NRG.V.G", "$NRG.VR." N3 ".G.0", STR(U64("\7") U64("\6") U64("\10") N3));
+	ck_assert_uint_eq(sent_count, sent_seen + 1);
+	ck_assert_int_eq(sent[sent_seen++].payload[WIRE_VOTE_BYTES - 1], VOTE_GRANTED | VOTE_EMPTY | VOTE_COVERED);
+}
+END_TEST
+
 START_TEST(a_leader_serves_catch_ups_and_snapshots)
 {
 	struct str snapshot = STR(APPEND(N1, "\1", "\1", "\1", "\1", "\2") SNAPSHOT MEMBERS "\0");
@@ -408,6 +453,8 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, a_shorter_log_of_the_same_term_gets_no_vote);
 	tcase_add_test(tc, another_account_is_not_heard);
 	tcase_add_test(tc, a_follower_catches_up);
+	tcase_add_loop_test(tc, only_a_log_in_memory_is_stranded_by_an_interrupted_refill, 0, 4);
+	tcase_add_loop_test(tc, a_stranded_log_that_starts_again_campaigns_and_keeps_its_vote, 0, 2);
 	tcase_add_test(tc, a_leader_serves_catch_ups_and_snapshots);
 	tcase_add_test(tc, a_slow_disk_bounds_what_a_follower_takes);
 	tcase_add_test(tc, committed_entries_are_never_cut);
