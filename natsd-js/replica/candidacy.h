@@ -47,7 +47,8 @@ enum stance {
 	/* The replica does not campaign.  If it leads, it serves only until another member takes
 	 * over. */
 	STANCE_YIELDING,
-	/* The replica campaigns only to replicate its log to the others, and does not serve. */
+	/* The replica does not serve.  It campaigns only to replicate its log to the others, or to
+	 * make a learner with more messages a member. */
 	STANCE_RELAY,
 	STANCE_OBSERVER, /* the replica neither campaigns nor serves */
 };

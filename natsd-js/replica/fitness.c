@@ -76,24 +76,26 @@ another_can_lead(const struct replica *r, bool even_unreconciled)
 	return (false);
 }
 
-/* Whether this copy has messages, and every other member reports that it has never had one. */
+/* Whether no member is worth waiting for: each of the others reports that it has never had a message, or
+ * that it may not lead yet either and has fetched no more than this copy. */
 static bool
-is_only_copy(const struct replica *r)
+is_best_copy(const struct replica *r)
 {
-	uint64_t first = MAX(r->stream->config->first_seq, 1);
+	uint64_t first = MAX(r->stream->config->first_seq, 1), last = stream_last_seq(r->stream->stored);
 	struct peers others = other_members(r);
 
 	PEERS_FOREACH(id, &others) {
 		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+		bool waits_too = report.unreconciled && report.state == FITNESS_CATCHING_UP;
 
-		if (report.state != FITNESS_CUT_OFF || report.last_seq >= first)
+		if (waits_too ? report.last_seq > last : (report.state != FITNESS_CUT_OFF || report.last_seq >= first))
 			return (false);
 	}
-	return (others.n > 0 && stream_last_seq(r->stream->stored) >= first);
+	return (others.n > 0);
 }
 
 /* Whether this incomplete copy has to lead because no complete one can.  It keeps waiting while no
- * majority is reachable, since a member that returns may be complete.  The only copy does not wait:
+ * majority is reachable, since a member that returns may be complete.  The best copy does not wait:
  * empty ones that are elected and step down again would restart its wait for ever. */
 static bool
 is_last_resort(const struct replica *r)
@@ -102,7 +104,7 @@ is_last_resort(const struct replica *r)
 
 	if (g->status.leader != 0)
 		return (false);
-	return (is_only_copy(r) || (g->js->now - g->leader_changed_at >= LAST_RESORT_NS &&
+	return (is_best_copy(r) || (g->js->now - g->leader_changed_at >= LAST_RESORT_NS &&
 	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false)));
 }
 
@@ -525,14 +527,40 @@ step_down_if_full(struct replica *r)
 	return (s->is_giving_way);
 }
 
+/* An assigned server of a memory stream that is no member yet but holds more messages than all members, none of which can
+ * lead; 0: none.  The members do not give those messages up (fitness_has_fetched_most), so a relay has to add that server. */
+static uint64_t
+fuller_learner(const struct replica *r)
+{
+	const struct assignment *as = replica_assignment(r);
+	const struct group *g = &r->group;
+	uint64_t last = stream_last_seq(r->stream->stored);
+	struct peers members = group_peers(g, PEER_MEMBER);
+
+	if (as == NULL || !as->group.memory || !(is_vacant(g) || group_is_elected(g)) || another_can_lead(r, true))
+		return (0);
+	PEERS_FOREACH(id, &members)
+		last = MAX(last, fitness_of_peer(asset_of(r), id).last_seq);
+	PEERS_FOREACH(id, &as->group.peers) {
+		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+
+		if (report.last_seq > last && (report.state < FITNESS_LOG_FAILS || report.state == FITNESS_CATCHING_UP))
+			return (id);
+	}
+	return (0);
+}
+
 static void
 take_stance(struct replica *r, bool outranked)
 {
 	enum claim claim = r->cluster->is_forked ? CLAIM_NONE : claim_of(r);
+	uint64_t learner = claim == CLAIM_LOG_ONLY ? fuller_learner(r) : 0;
 	enum stance stance;
 
 	track_rival(&r->rival, outranked && claim != CLAIM_FULL, is_vacant(&r->group), r->stream->js->now);
-	stance = candidacy_stance(claim, contest_of(r, outranked));
+	stance = learner != 0 ? STANCE_RELAY : candidacy_stance(claim, contest_of(r, outranked));
+	if (learner != 0 && group_is_elected(&r->group) && (r->group.status.state & GROUP_CHANGING) == 0)
+		group_command(&r->group, GROUP_ADD_PEER, learner, STR_NONE);
 	if (stance == STANCE_YIELDING && step_down_if_full(r))
 		return;
 	group_observe(&r->group, stance == STANCE_RELAY || stance == STANCE_OBSERVER, stance == STANCE_YIELDING || stance == STANCE_OBSERVER);

@@ -168,3 +168,144 @@ restore_all_but_one_store(void)
 		(void)api("DIRECT.GET.X", "{'seq':2}", "new");
 	await_report(s, QUERY_TROUBLE | QUERY_TOTALS, "'orphan':1 'streams':1, !'messages':0,");
 }
+
+/* ---- a memory stream that loses its source during a scale-up ---- */
+
+static void
+delay_route(const struct server *from, const struct server *to, int64_t ns)
+{
+	route_between(from->index, to->index)->delay_ns = ns;
+	route_changed(from->index, to->index);
+}
+
+static unsigned
+messages_on(struct server *s)
+{
+	json_t *report = server_report(s, QUERY_TOTALS);
+	unsigned messages = (unsigned)json_number_value(member_at(report, "messages"));
+
+	json_decref(report);
+	return (messages);
+}
+
+/* Returns the new member when it has all messages.  The consumer's move then still keeps the scale-up from ending. */
+static struct server *
+begin_scale_up(struct server *founder)
+{
+	struct server *s = other_than(founder, NULL);
+
+	create("X", text_of("'storage':'memory',%s", on_server(founder)));
+	add_consumer("X", "C", "");
+	put_row((struct row_of_puts){ "X", 1, MESSAGES, 2, 10 * KIB, false });
+	update("X", "'storage':'memory','num_replicas':2", "");
+	for (; messages_on(s) == 0; s = other_than(founder, s))
+		fiber_sleep(MS);
+	await_report(s, QUERY_TOTALS, text_of("'messages':%u,", MESSAGES));
+	return (s);
+}
+
+/*
+ * An empty member passes its lead to the founder, from whose copy the stream is scaled up.  The founder must lead although
+ * it had lost its copy, and has fetched none of it again; in the second form, a part of it.
+ */
+void
+interrupt_refill_of_founder(void)
+{
+	struct server *founder = servers, *source;
+
+	usual_sizes();
+	drill.adjust = compact_logs_often;
+	drill.has_damage = true;
+	stage_start(3);
+	source = begin_scale_up(founder);
+	fiber_sleep(50 * MS);
+	server_kill(founder);
+	delay_route(founder, source, 400 * MS);
+	server_start(founder);
+	await_log("n1 Catchup");
+	while (drill.is_second_form && messages_on(founder) == 0)
+		fiber_sleep(10 * MS);
+	program_kill(&founder->programs[RAFT]);
+	server_kill(source);
+	start(source);
+	delay_route(founder, source, 0);
+	(void)expect_soon(drill.user, "X.last", "Nats-Msg-Id: last|", "last", "");
+	await_replicas("X");
+}
+
+/* ---- a log in memory that loses its leader during a refill ---- */
+
+static bool
+refills_log(struct server *s)
+{
+	return (text_shows(front_ask(&s->programs[RAFT], &(struct frame_query){ .parts = QUERY_RAFTZ, .account = STR("A") }, PATIENCE_NS),
+	    "'catching_up':true"));
+}
+
+/* The member starts its log again.  That is no second failure: its vote still elects the complete member. */
+void
+interrupt_refill_of_log(void)
+{
+	struct server *restarted = &servers[2], *leader;
+
+	usual_sizes();
+	stage_start(3);
+	create("X", R3 ",'storage':'memory'");
+	lead_from("STREAM", "X", restarted);
+	server_kill(restarted);
+	lead_from("STREAM", "X", leader = &servers[1]);
+	put("X.first", "", 1);
+	delay_route(leader, restarted, 400 * MS);
+	delay_route(servers, restarted, 100 * MS);
+	start(restarted);
+	while (!refills_log(restarted))
+		fiber_sleep(10 * MS);
+	server_kill(leader);
+	(void)expect_soon(drill.user, "X.last", "Nats-Msg-Id: last|", "last", "'seq':2");
+}
+
+/* ---- a memory stream whose only copy is on a learner ---- */
+
+static void
+restart_with_slow_fetch(struct server *s, const struct server *leader)
+{
+	server_kill(s);
+	delay_route(leader, s, 300 * MS);
+	start(s);
+	await_log(text_of("%s Catchup", s->label));
+	fiber_sleep(2 * SECONDS); /* its log is whole by then */
+}
+
+/* No member has all messages, and the learner cannot campaign.  In the second form it lacks some too. */
+void
+leave_learner_with_only_copy(void)
+{
+	struct server *leader, *learner, *first, *second = servers;
+	unsigned fetched = 3 * MESSAGES, stored = fetched + (drill.is_second_form ? MESSAGES : 0);
+
+	usual_sizes();
+	drill.adjust = compact_logs_often;
+	drill.has_damage = true;
+	stage_start(4);
+	create("X", R3 ",'storage':'memory'");
+	put_row((struct row_of_puts){ "X", 1, stored, 2, 10 * KIB, false });
+	leader = leader_of("STREAM.INFO.X");
+	learner = server_without("X");
+	first = other_than(leader, learner);
+	while (second == leader || second == learner || second == first)
+		second++;
+	restart_with_slow_fetch(first, leader);
+	restart_with_slow_fetch(second, leader);
+	delay_route(leader, learner, 10 * MS);
+	update("X", "'storage':'memory','num_replicas':4", "");
+	while (messages_on(learner) < fetched)
+		fiber_sleep(20 * MS);
+	confirm(messages_on(first) < fetched && messages_on(second) < fetched, "the members have fetched less");
+	server_kill(leader);
+	delay_route(leader, first, 0);
+	delay_route(leader, second, 0);
+	start(leader);
+	(void)expect_soon(drill.user, "X.last", "Nats-Msg-Id: last|", "last", "");
+	has("X", fetched);
+	await_replicas("X");
+}

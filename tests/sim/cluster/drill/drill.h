@@ -77,6 +77,9 @@
 	D(lose_message_everywhere, "common-loss", 0) \
 	D(lose_meta_log_of_unserved, "unserved-copy", 0) \
 	D(restore_all_but_one_store, "other-history", 0) \
+	D(interrupt_refill_of_founder, "empty-founder", 0) \
+	D(interrupt_refill_of_log, "stranded-log", 0) \
+	D(leave_learner_with_only_copy, "fuller-learner", 0) \
 	/* letters.c */ \
 	D(lose_sender_of_letters, "lost-sender", 0) \
 	/* errors.c */ \
