@@ -4,10 +4,15 @@
  *
  * The request is the one for stream info, which nats-server answers too.  A natsd after 1.1.0 adds
  * its timestamp for the copy's last sequence, which shows whether both have the same message there.
+ *
+ * Without a leader every replica answers, but none can pass its messages on.  So the copy stays,
+ * unless its server is assigned again: the election may then need that server's vote, which it
+ * cannot give before the old copy is gone.  Only an equal timestamp counts in that case.
  */
 #include "config.h"
 
 #include "common/json/pick.h"
+#include "natsd-js/replica/loss_match.h"
 #include "natsd-js/replica/replica.h"
 
 /* The timestamp of message `seq`; 0 if there is no such message, or it cannot be read. */
@@ -31,6 +36,15 @@ successor_write_time(struct json_out *j, const struct replica *r, uint64_t seq)
 	return (!is_unfinished(result));
 }
 
+/* Whether the copy with this state reaches `seq`, and has lost no message to damage that ours may hold. */
+static bool
+covers(const struct js_stream *s, struct json_value state, uint64_t seq)
+{
+	uint64_t lost = loss_match_state(s->stored, state, UINT64_MAX).needs;
+
+	return (pick_u64(state, "last_seq") >= seq && (lost == 0 || lost < stream_first_seq(s->stored)));
+}
+
 static void
 take_info(struct request *rq, void *replica)
 {
@@ -40,9 +54,11 @@ take_info(struct request *rq, void *replica)
 	struct asset *a = asset_find(r->cluster, r->stream->account->name, r->stream->name, STR_NONE);
 	enum result result;
 	uint64_t own = (uint64_t)time_of(r->stream, seq, &result);
+	bool leads = pick(pick(info, "cluster"), "leader").kind == JSON_STRING, are_known = own != 0 && theirs != 0;
 
-	if (a == NULL || is_unfinished(result) || pick(pick(info, "cluster"), "leader").kind != JSON_STRING ||
-	    pick_u64(pick(info, "state"), "last_seq") < seq || (own != 0 && theirs != 0 && own != theirs))
+	if (a == NULL || is_unfinished(result) || !covers(r->stream, pick(info, "state"), seq) || (are_known && own != theirs))
+		return;
+	if (!leads && !(are_known && asset_is_here(a)))
 		return;
 	r->log.successor.has_up_to = seq;
 	asset_unsettle(a);

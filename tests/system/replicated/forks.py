@@ -90,6 +90,16 @@ def no_deletion_applies_to_a_copy_whose_account_was_missing_when_the_meta_log_wa
 
 # ---- a server that was given up ----
 
+def remove_without_a_successor(c, group, removed, absent, behind):
+	c.close_sessions()
+	absent.finish()
+	removed.finish()
+	c.start(behind)
+	remove_server(c, removed)
+	# Otherwise it could be elected before it learns of its removal, and then pass its messages on.
+	removed.configure(removed.text.replace("pool_size: 1", f'pool_size: 1, permissions {{ export {{ deny: "$NRG.*.{group}" }} }}'))
+
+
 @case
 def a_removed_server_keeps_its_copy_until_the_stream_has_a_leader():
 	with Cluster(5) as c:
@@ -97,19 +107,37 @@ def a_removed_server_keeps_its_copy_until_the_stream_has_a_leader():
 		removed, absent, behind = c.hosts()
 		group = c.js.group()["raft_group"]
 		leave_behind(c, behind, removed)
-		c.close_sessions()
-		absent.finish()
-		removed.finish()
-		c.start(behind)
-		remove_server(c, removed)
-		# Otherwise it could be elected before it learns of its removal, and then pass its messages on.
-		removed.configure(removed.text.replace("pool_size: 1", f'pool_size: 1, permissions {{ export {{ deny: "$NRG.*.{group}" }} }}'))
+		remove_without_a_successor(c, group, removed, absent, behind)
 		c.start(removed)
 		removed.wait_log("Detected orphaned stream", timeout=PATIENCE)
 		equal(removed.copy_of()["messages"], 23)
 		c.start(absent)
 		removed.wait_log("it has moved to other servers", timeout=PATIENCE)
 		equal(c.js.state()["messages"], 23)
+
+
+@case
+def only_a_leader_with_all_its_messages_frees_a_removed_servers_copy():
+	"""The test answers in place of the replicas."""
+	with Cluster(5) as c:
+		begin(c)
+		removed, absent, behind = c.hosts()
+		group = c.js.group()["raft_group"]
+		leave_behind(c, behind, removed)
+		info = c.system.request("$JSC.SI.A.S", {"time_of": 23}).json
+		leaderless = info | {"cluster": {"name": info["cluster"]["name"]}}
+		forked = info | {"natsd_time": info["natsd_time"] + 1}
+		damaged = info | {"state": info["state"] | {"lost": {"msgs": [11], "bytes": 0}}}
+		remove_without_a_successor(c, group, removed, absent, behind)
+		questions = c.watch("$JSC.SI.A.S", "SYS")
+		c.start(removed)
+		question = eventually(lambda: (m := questions.js.poll(questions, 1)) and '"time_of"' in m.text and m, "its question")
+		for answer in leaderless, forked, damaged:
+			questions.js.post(question.reply, answer)
+		eventually(lambda: "Detected orphaned stream" in removed.log() or not removed.copy_of(), "its decision")
+		true(removed.copy_of(), "the copy is kept")
+		questions.js.post(question.reply, info)
+		removed.wait_log("with 23 message(s): it has moved to other servers", timeout=PATIENCE)
 
 
 @case
