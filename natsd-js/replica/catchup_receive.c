@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 
+#include "common/json/pick.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
@@ -283,6 +284,7 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 		if (goal->source_count > 0 && goal->last_seq >= stream_last_seq(r->stream->stored))
 			sources_take_summary(r->stream, goal->sources);
 		must(buf_add_str(&r->log.catchup->note, note_of_summary(goal)));
+		STEPS_UNIT(log_revival_read(r, pick_document(note_of_summary(goal))));
 		r->log.catchup->to_snapshot = true;
 		if (goal->last_seq > stream_last_seq(r->stream->stored))
 			lack_messages(r);

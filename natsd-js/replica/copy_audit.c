@@ -391,11 +391,18 @@ step(struct replica *r, struct audit *a, int64_t now)
 		a->first = 0;
 		return;
 	}
-	/* Only a natsd answers requests for digests.  Ask again if this term's leader is one, as
-	 * shown by its having logged the stream's configuration. */
-	if (r->log.noted_term == a->term)
-		a->at = now + ASK_AGAIN_NS;
 	ask(r, a);
+}
+
+/* Only a natsd that serves as the leader answers requests for digests.  So an unanswered request is
+ * repeated in a new term, or once this term's leader has logged the stream's configuration. */
+static void
+plan_repetition(const struct replica *r, struct audit *a, int64_t now)
+{
+	if (call_is_open(&a->call) && a->term != r->group.status.term)
+		a->at = earlier_of(a->at, now + STEP_NS);
+	else if (call_is_open(&a->call) && a->term == r->log.noted_term)
+		a->at = earlier_of(a->at, now + ASK_AGAIN_NS);
 }
 
 void
@@ -408,8 +415,7 @@ copy_audit_tend(struct replica *r)
 		a = r->log.audit = must_alloc(sizeof(*a));
 		a->at = now + FIRST_PASS_NS;
 	}
-	if (call_is_open(&a->call) && a->term != r->group.status.term)
-		a->at = earlier_of(a->at, now + STEP_NS);
+	plan_repetition(r, a, now);
 	if (r->duty == DUTY_LEAD)
 		return;
 	if (!store_is_full(r->stream->lane->store)) {
@@ -433,6 +439,7 @@ copy_audit_tend(struct replica *r)
 			return;
 		}
 		step(r, a, now);
+		plan_repetition(r, a, now);
 		replica_due(r, a->at);
 	}
 }

@@ -4,11 +4,17 @@
  * consumers.  So such a leader first asks the members what they have.  If one has more recent
  * messages, the leader steps down in its favour.  Otherwise it numbers new messages above every
  * sequence that a copy or a consumer remembers.
+ *
+ * A server that cannot be asked may hold messages under those new sequences.  So the first sequence and
+ * the time of such a *revival* travel in the log and in every later snapshot, and that server drops them.
  */
 #include "config.h"
 
 #include <sys/param.h>
 
+#include <string.h>
+
+#include "common/json/pick.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 
@@ -118,6 +124,65 @@ warn_of_silent_member(struct replica *r)
 	log_warn("JetStream " REPLICA_FMT " " LOG_REVIVAL_WAIT_FMT, REPLICA_ARG(r), STR_ARG(node_of(r->cluster, silent)->name));
 }
 
+static void
+add_revival(struct replica *r, struct revival revival)
+{
+	memmove(r->log.revivals + 1, r->log.revivals, sizeof(r->log.revivals) - sizeof(revival));
+	r->log.revivals[0] = revival;
+	replica_changed(r);
+}
+
+void
+log_revival_write(struct json_out *j, const struct replica *r)
+{
+	if (r->log.revivals[0].first_seq == 0)
+		return;
+	json_key(j, "revivals");
+	json_array_begin(j);
+	for (unsigned i = 0; i < REVIVALS_MAX && r->log.revivals[i].first_seq != 0; i++) {
+		json_object_begin(j);
+		json_ku64(j, "first_seq", r->log.revivals[i].first_seq);
+		json_ki64(j, "time", r->log.revivals[i].time);
+		json_object_end(j);
+	}
+	json_array_end(j);
+}
+
+/* A copy may also have followed the revived stream without learning of the revival, under an earlier
+ * release.  Its last message is then newer than the revival. */
+static bool
+has_replaced_messages(const struct replica *r, struct revival revival)
+{
+	struct stream_state copy;
+
+	for (unsigned i = 0; i < REVIVALS_MAX; i++)
+		if (r->log.revivals[i].time == revival.time)
+			return (false);
+	stream_state(r->stream->stored, &copy);
+	return (revival.first_seq != 0 && copy.last_seq >= revival.first_seq && copy.last_time < revival.time);
+}
+
+void
+log_revival_read(struct replica *r, struct json_value note)
+{
+	struct revival all[REVIVALS_MAX] = { { 0, 0 } };
+	struct json_value list = pick(note, "revivals"), item;
+	uint64_t first_replaced = 0;
+	size_t at = 0;
+
+	for (unsigned i = 0; i < REVIVALS_MAX && pick_next(list, &at, &item); i++)
+		all[i] = (struct revival){ pick_u64(item, "first_seq"), (int64_t)MIN(pick_u64(item, "time"), INT64_MAX) };
+	if (all[0].first_seq == 0 || all[0].time == r->log.revivals[0].time || !has_log_in_memory(r))
+		return;
+	for (unsigned i = 0; i < REVIVALS_MAX; i++)
+		if (has_replaced_messages(r, all[i]))
+			first_replaced = all[i].first_seq;
+	memcpy(r->log.revivals, all, sizeof(all));
+	replica_changed(r);
+	if (first_replaced != 0)
+		(void)replica_leave_history(r, first_replaced, "the stream went on from an older copy while this server was unreachable");
+}
+
 enum result
 log_revival_advance(struct replica *r)
 {
@@ -143,7 +208,12 @@ log_revival_advance(struct replica *r)
 		r->logging = LOGGING_PARTIAL;
 	/* nats-server and natsd 1.1.0 may report only their last sequence. */
 	used = MAX(call->used, call->last_seq);
-	if ((used = MAX(used, log_revival_last_used(r))) <= stream_last_seq(r->stream->stored) || r->stream->config->mirror != NULL)
+	used = MAX(used, log_revival_last_used(r));
+	if (r->stream->config->mirror != NULL) /* Its sequences are its origin's. */
+		return (RESULT_OK);
+	if (replica_assignment(r) == NULL || !peers_within(&replica_assignment(r)->group.peers, &call->present))
+		add_revival(r, (struct revival){ used + 1, g->js->wall });
+	if (used <= stream_last_seq(r->stream->stored))
 		return (RESULT_OK);
 	/* Have this leader log a snapshot, which makes the followers remove the messages that it
 	 * lacks. */

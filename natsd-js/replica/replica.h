@@ -91,7 +91,7 @@ enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP
 /* A damaged copy of a stream is repaired by deleting messages and fetching them from the leader
  * again.  This is the state of the prior check that the leader can read all those messages. */
 struct refetch {
-	uint64_t differs_from; /* a copy in memory contradicts its log from this sequence on; 0: no */
+	uint64_t differs_from; /* a copy in memory with another history is to be cut from here on; 0: no */
 	struct call call;
 	/* The leader of Raft term `term` has reported that it holds the messages from sequence
 	 * `from` on, which this copy needs for its repair.  `from` is 0 if no leader has. */
@@ -105,8 +105,17 @@ struct refetch {
 	uint64_t leader, span;
 };
 
+/* A memory stream's restart from a copy that may have lacked messages of an unreachable server
+ * (log_revival.c).  Messages from `first_seq` on that are older than `time` have been replaced.
+ * A server that misses more than REVIVALS_MAX finds such messages only by its audit (copy_audit.c). */
+#define REVIVALS_MAX 8
+struct revival {
+	uint64_t first_seq; /* the first sequence given out after it; 0: there was none */
+	int64_t time;
+};
+
 struct stream_log {
-	/* The members from `failed` to `replay_next` survive a restart (replica_keep.c). */
+	/* The members from `failed` to `revivals` survive a restart (replica_keep.c). */
 	/* Number of logged messages that got no sequence because their atomic batch was
 	 * incomplete. */
 	uint64_t failed;
@@ -127,6 +136,7 @@ struct stream_log {
 	bool replaying; /* the entries being applied have messages that the store already holds */
 	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
 	uint64_t replay_next;
+	struct revival revivals[REVIVALS_MAX]; /* the newest first, as last learned from a leader */
 
 	/* This server has followed a serving leader, and has since seen no sign of lost log entries. */
 	bool has_whole_log;
@@ -341,7 +351,7 @@ enum result replica_release(struct replica *);
 
 /* successor_ask - for a copy that has left its group: asks the stream's present leader whether it
  * has all of the copy's messages.  If it does, the copy is considered for deletion again.
- * successor_write_time - on the leader: adds the timestamp of message `seq` to the reply.  Returns
+ * successor_write_time - adds the timestamp of message `seq` to the reply to that request.  Returns
  * false if the message cannot be read yet. */
 void successor_ask(struct replica *);
 bool successor_has_all(const struct replica *);
@@ -353,6 +363,10 @@ bool successor_write_time(struct json_out *, const struct replica *, uint64_t se
  * stream. */
 bool replica_may_set_aside(const struct replica *);
 void replica_set_aside(struct replica *, const char *why);
+/* replica_leave_history - for a copy whose messages from `seq` on are not its leader's.  One in
+ * files is set aside: RESULT_ERROR.  One in memory, which no tool could read, is fetched again as a
+ * whole. */
+enum result replica_leave_history(struct replica *, uint64_t seq, const char *why);
 
 /* asset_of - the replica's catalogue entry; NULL if there is none, or the replica is not assigned
  * here. */
@@ -665,6 +679,11 @@ void log_revival_track(struct replica *stream);
 /* log_revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
  * unless the stream is in memory. */
 uint64_t log_revival_last_used(const struct replica *stream);
+/* log_revival_write - adds the stream's last revivals to a note for the followers (stream_note.c).
+ * log_revival_read - learns them from such a note, and has the messages that they replaced fetched again.
+ * Call it before the copy takes any message that follows the note or its snapshot. */
+void log_revival_write(struct json_out *, const struct replica *);
+void log_revival_read(struct replica *, struct json_value note);
 
 /* ---- roll_call.c ---- */
 

@@ -5,6 +5,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/consumer/consumer_labels.h"
 #include "natsd-js/replica/letters.h"
 
@@ -14,7 +16,7 @@
 /* Bytes in a stream's stored replica record between the Raft group's name and the flag that the
  * meta log was lost. */
 #define STREAM_FIELDS_BYTES (5 * 8)
-#define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX)
+#define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX + REVIVALS_MAX * 16)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
 
@@ -82,6 +84,10 @@ flush(struct dirty *d)
 		wr_u64(&out, r->log.replay_next);
 		wr_u8(&out, replica_lost_meta_log(r));
 	}
+	for (unsigned i = 0; r->consumer == NULL && i < REVIVALS_MAX && r->log.revivals[i].first_seq != 0; i++) {
+		wr_u64(&out, r->log.revivals[i].first_seq);
+		wr_u64(&out, (uint64_t)r->log.revivals[i].time);
+	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0) != RESULT_OK)
 		return (WAIT_ROOM);
@@ -146,6 +152,10 @@ load(void *stream, struct str consumer, struct str value)
 		r->log.member = rd_u64(&in);
 		r->log.replay_next = rd_u64(&in);
 		r->log.had_lost_meta_log = rd_u8(&in) != 0;
+		for (unsigned i = 0; i < REVIVALS_MAX; i++) {
+			r->log.revivals[i].first_seq = rd_u64(&in);
+			r->log.revivals[i].time = (int64_t)rd_u64(&in);
+		}
 		r->log.was_loaded = true;
 	}
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
@@ -206,7 +216,7 @@ replica_mark_meta_loss(struct stream *stored)
 	if (in.short_ || at >= sizeof(bytes) || bytes[at] != 0)
 		return (RESULT_OK);
 	bytes[at] = 1;
-	return (stream_put(stored, KEY_PREFIX, (struct str){ bytes, at + 1 }, &err));
+	return (stream_put(stored, KEY_PREFIX, (struct str){ bytes, MAX(at + 1, value.n) }, &err));
 }
 
 /* ---- on a single server ---- */

@@ -38,7 +38,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	/* A leader stores what it proposed even on a full disk.  If all disks are full, it can then
 	 * still lead and serve the purge that frees space. */
 	copy.promised = r->group.leading || seq <= r->log.last_proposed;
-	if (!copy.promised && is_unfinished(result = overflow_make_room(s)))
+	if (!copy.promised && is_unfinished(result = overflow_make_room_to_follow(s)))
 		return (result);
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
 	bounded_reads_begin();
@@ -82,24 +82,6 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
-/* Handles a copy whose messages from `seq` on are not its leader's.  One in files is taken out of
- * service and kept.  One in memory, which no tool could read, is fetched again. */
-static enum result
-leave_other_history(struct replica *r, uint64_t seq, const char *why)
-{
-	if (replica_may_set_aside(r)) {
-		replica_set_aside(r, why);
-		return (RESULT_ERROR);
-	}
-	if (r->log.refetch.differs_from != 0)
-		return (RESULT_OK);
-	log_error("JetStream " REPLICA_FMT " has lost its messages %" PRIu64 " to %" PRIu64 ", since its history is not its leader's: %s",
-	    REPLICA_ARG(r), seq, stream_last_seq(r->stream->stored), why);
-	r->log.refetch.differs_from = seq;
-	replica_due(r, r->stream->js->now);
-	return (RESULT_OK);
-}
-
 /* Checks that a message replayed from the log is the one stored under `seq`.  That is done only
  * under a natsd leader: `seq` is computed by subtracting the logged messages that were rejected,
  * which a nats-server may count differently. */
@@ -117,7 +99,7 @@ check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
 	if (stored.time == m->time)
 		return (RESULT_OK);
 	(void)err_set(&err, "the two have different messages under sequence %" PRIu64, seq);
-	return (leave_other_history(r, seq, err.text));
+	return (replica_leave_history(r, seq, err.text));
 }
 
 static enum result
@@ -455,7 +437,7 @@ check_history(struct replica *r)
 	if ((g->status.state & GROUP_DIVERGED) && g->applied.index >= g->status.commit && replica_may_set_aside(r))
 		replica_set_aside(r, "the leader's log lacks entries that are committed here");
 	else if (exceeds_log(r))
-		(void)leave_other_history(r, r->log.replay_next, "it holds messages that the leader's log has not given out");
+		(void)replica_leave_history(r, r->log.replay_next, "it holds messages that the leader's log has not given out");
 }
 
 static void

@@ -74,6 +74,7 @@ write_note(struct json_out *j, struct js_stream *s, uint64_t last_seq, struct no
 	if (n.with & WITH_ANNEX) {
 		json_key(j, "annex");
 		annex_write(j, s);
+		log_revival_write(j, s->replica);
 	}
 	json_kbool_oe(j, "mirrored", (n.with & WITH_MIRRORED) || sources_have_mirrored(s));
 	json_kstr_oe(j, "forget", n.forget);
@@ -274,6 +275,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 	struct arena memory = ARENA_INIT;
 	enum result result;
 
+	log_revival_read(r, note);
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
 		if (js_stream_is_busy(s))
 			return (WAIT_STREAM);

@@ -4,6 +4,10 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
+#include <inttypes.h>
+
 #include "natsd-js/replica/replica.h"
 
 void
@@ -50,4 +54,21 @@ replica_set_aside(struct replica *r, const char *why)
 		a->applied->state = STR_NONE;
 	replica_set_tenure(r, TENURE_ENDING);
 	asset_unsettle(a);
+}
+
+enum result
+replica_leave_history(struct replica *r, uint64_t seq, const char *why)
+{
+	if (replica_may_set_aside(r)) {
+		replica_set_aside(r, why);
+		return (RESULT_ERROR);
+	}
+	if (r->log.refetch.differs_from != 0)
+		return (RESULT_OK);
+	log_error("JetStream " REPLICA_FMT " has lost its messages %" PRIu64 " to %" PRIu64 ", since its history is not its leader's: %s",
+	    REPLICA_ARG(r), seq, stream_last_seq(r->stream->stored), why);
+	/* The other history may also have removed earlier messages, such as the old values of keys. */
+	r->log.refetch.differs_from = MAX(r->stream->config->first_seq, 1);
+	replica_due(r, r->stream->js->now);
+	return (RESULT_OK);
 }

@@ -3,10 +3,11 @@
 
 import contextlib
 import json
+import re
 import time
 
 from harness import equal, seconds, test, true
-from harness.cluster import META, Cluster, Shared, eventually, frozen, next_item
+from harness.cluster import META, Cluster, Shared, chance, eventually, frozen, next_item
 from harness.jetstream import MS, becomes, code, has, seqs
 from harness.operate import reload
 from harness.web import raftz
@@ -90,20 +91,33 @@ def a_new_copy_catches_up_from_a_snapshot_with_an_older_configuration(c):
 	has(c.agreed_state(), messages=20003)
 
 
-def leave_an_older_log(c):
-	"""Returns the only server that has a memory stream's second message.  It has lost its log, and another has one without that."""
+def leave_an_older_log(c, early=1, missed=1, compacted=False, deleted=()):
+	"""Returns the only server that has a memory stream's last changes.  It has lost its log, and another has one without those."""
 	laggard, fullest, leader = c.servers
 	js = c.connect(leader)
 	js.stream(storage="memory")
-	js.store("s.a", body="early")
+	js.store(*["s.a"] * early, body="early")
 	c.elect(leader, META, "S")
-	c.agreed_state()
+	if compacted:
+		c.compact("S")
+	common = c.agreed_state()["last_seq"]
 	c.split([laggard])
-	js.store("s.a", body="missed")
-	becomes(lambda: fullest.copy_of()["last_seq"], 2)
+	for seq in deleted:
+		js.api("STREAM.MSG.DELETE.S", {"seq": seq})
+	js.store(*["s.a"] * missed, body="missed")
+	becomes(lambda: fullest.copy_of()["last_seq"], common + missed)
 	leader.crash()
 	fullest.kill_role("raft")
 	return fullest
+
+
+def vote_without_answering(c, fullest, crashed):
+	"""Lets the laggard be elected, but not learn what the fullest copy holds.  Returns the configuration to go back to."""
+	config = fullest.text
+	reload(fullest, config.replace("pool_size: 1", 'pool_size: 1, permissions { import { deny: "$JSC.SI.A.S" } }'))
+	c.heal()
+	c.start(crashed)
+	return config
 
 
 @case(natsd_only=True)
@@ -140,10 +154,7 @@ def a_memory_stream_goes_on_with_its_fullest_copy_although_the_log_that_is_left_
 @case(natsd_only=True)
 def a_fuller_copy_in_memory_is_awaited_while_its_server_runs_and_else_fetched_again(c):
 	laggard, fullest, crashed = c.servers[0], leave_an_older_log(c), c.servers[2]
-	config = fullest.text
-	reload(fullest, config.replace("pool_size: 1", 'pool_size: 1, permissions { import { deny: "$JSC.SI.A.S" } }'))
-	c.heal()
-	c.start(crashed)
+	config = vote_without_answering(c, fullest, crashed)
 	questions = c.watch("$JSC.SI.A.S", "SYS", on=laggard)
 	for _ in range(28):  # they take more than 4 s
 		true("meta_index" in questions.next().json, "the elected laggard keeps asking")
@@ -158,6 +169,47 @@ def a_fuller_copy_in_memory_is_awaited_while_its_server_runs_and_else_fetched_ag
 	fullest.wait_log("has lost its messages 2 to 2")
 	reload(fullest, config)
 	equal(c.agreed_messages(), {1: "early", 2: "late"})
+
+
+@case(natsd_only=True)
+def a_copy_in_memory_finds_its_replaced_messages_although_a_snapshot_skips_their_entries(c):
+	"""It gets two snapshots: the laggard's old one, and one from after the new messages, restarts of natsd-js and a second revival."""
+	laggard, fullest, crashed = c.servers[0], leave_an_older_log(c, early=3, missed=4, compacted=True, deleted=(1, 3)), c.servers[2]
+	first = laggard.copy_of()["last_seq"] + 1
+	repairs = fullest.log().count("is fetched again from sequence")
+	earlier = laggard.log().count("may hold its last copy but does not answer")
+	config = vote_without_answering(c, fullest, crashed)
+	laggard.wait_log("may hold its last copy but does not answer", count=earlier + 1)
+	c.split([fullest])
+	js = c.connect(laggard)
+	js.store(*["s.a"] * 6, body="late")
+	js.api("STREAM.MSG.DELETE.S", {"seq": first + 3})
+	name = js.group()["raft_group"]
+
+	def compact():
+		def is_compacted():
+			js.store("s.ballast", body=chance.randbytes(500000).hex())
+			js.api("STREAM.PURGE.S", {"filter": "s.ballast"})
+			return all(log_of(node, name)["wal"]["first_seq"] > end + 1 for node in (laggard, crashed))
+		end = log_of(laggard, name)["pindex"]
+		eventually(is_compacted, "a snapshot")
+	compact()
+	for node in laggard, crashed:
+		node.restart_role("js")
+	leader = c.leader("S")
+	heir = crashed if leader is laggard else laggard
+	with frozen(heir, "js"):  # Its successor cannot know that its log is whole.
+		term = log_of(leader, name)["term"]
+		js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", "", reply="nobody")
+		eventually(lambda: (log := log_of(leader, name))["term"] > term and log.get("leader"), "an election")
+		heir.kill_role("js")
+	compact()
+	c.recover()
+	fullest.wait_log(f"has lost its messages {first} to {first + 3}")
+	fullest.wait_log("is fetched again from sequence", count=repairs + 1)
+	equal(re.findall("fetched again from sequence (.*)", fullest.log())[repairs], "1", "the start of the first repair")
+	reload(fullest, config)
+	equal(c.agreed_messages(), dict.fromkeys((1, 2, 3), "early") | {first + n: "late" for n in (0, 1, 2, 4, 5)})
 
 
 @test(server=False, natsd_only=True)

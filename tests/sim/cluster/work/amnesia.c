@@ -15,6 +15,7 @@
 static struct stream stream = { .name = "AMNESIA", .account = FIRST_CLIENT_ACCOUNT, .has_consumer = true, .replicas = 1 };
 static unsigned published, acknowledged; /* the payloads of the last such messages */
 static bool was_cut_off[SERVERS_MAX], has_lost_memory;
+static bool has_other_history[SERVERS_MAX]; /* it has reported that, so one repair follows */
 
 static const char *
 config_of(const struct stream *s)
@@ -184,7 +185,11 @@ judge_warning(const struct program *p, struct str line)
 
 	if (was_cut_off[p->server->index] && has_lost_memory && strstr(text, "Detected orphaned stream") != NULL)
 		orphans_delete(p->server, &stream);
-	if (strstr(text, "has lost its messages") == NULL)
+	if (strstr(text, "has lost its messages") != NULL)
+		has_other_history[p->server->index] = has_lost_memory && strstr(text, "its history") != NULL;
+	else if (has_other_history[p->server->index] && strstr(text, "differs from its leader") != NULL)
+		has_other_history[p->server->index] = false;
+	else
 		judge_log(p, line);
 }
 
