@@ -158,7 +158,7 @@ struct js_stream {
 		int64_t at;	   /* monotonic time at which messages were last evicted */
 		/* The earliest time for the next attempt to make room; [1] while the store's shortfall is provisional. */
 		int64_t next_attempt_at[2];
-		int64_t published_at;	  /* monotonic time at which a message last arrived */
+		int64_t published_at;	  /* monotonic time at which a message last arrived, other than from the leader */
 	} eviction;
 	/* This server is stepping down as the stream's leader because its disk is full.  No new publish
 	 * waits for space meanwhile, since it would get no reply after the change of leader. */

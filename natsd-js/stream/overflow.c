@@ -165,10 +165,16 @@ free_disk_space(struct js_stream *s)
 enum result
 overflow_make_room(struct js_stream *s)
 {
+	s->eviction.published_at = s->js->now;
+	return (overflow_make_room_to_follow(s));
+}
+
+enum result
+overflow_make_room_to_follow(struct js_stream *s)
+{
 	struct store *store = s->lane->store;
 	bool gives_way, is_provisional;
 
-	s->eviction.published_at = s->js->now;
 	if (s->is_giving_way)
 		return (RESULT_OK);
 	if (store_rule(store, USE_MESSAGE) != SPACE_REFUSE)

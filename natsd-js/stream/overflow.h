@@ -25,8 +25,12 @@
  * overflow_make_room - call it before storing a message; frees space if the disk is full.
  * RESULT_OK: go on, though the store may still refuse the message.  Otherwise the message should
  * wait.  While the stream is_giving_way, it frees nothing and returns RESULT_OK.
+ *
+ * overflow_make_room_to_follow - the same for a message from the leader.  It may have been published
+ * long ago, so the stream does not count as receiving publishes.
  */
 enum result overflow_make_room(struct js_stream *);
+enum result overflow_make_room_to_follow(struct js_stream *);
 
 /*
  * overflow_evict_for_follower - evicts the messages below `below` for a follower with a full disk,

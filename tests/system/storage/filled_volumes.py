@@ -214,6 +214,8 @@ class History:
 			         for server in self.site.servers}
 			return {server: (copies, wanted) for server, copies in found.items() if copies != wanted}
 		with about("rule 3: the cluster has room again"):
+			# The streams are watched while a follower catches up, since an eviction is judged by when it is seen.
+			becomes(differences, {}, 2 * PATIENCE, 0.2, "equal replicas")
 			self.site.cluster.recover()
 			becomes(differences, {}, PATIENCE, 0.2, "equal replicas")
 

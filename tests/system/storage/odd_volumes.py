@@ -379,18 +379,23 @@ def nothing_is_evicted_for_a_follower_that_has_missed_a_higher_limit():
 		equal(leader.copy_of()["first_seq"], 1)
 
 
+def publish_without(cluster, leader, follower):
+	"""The messages take more of the stopped follower's disk than it has, and more than max_bytes."""
+	cluster.js.stream(max_bytes=4 * MIB)
+	cluster.elect(leader)
+	follower.stop()
+	(follower.data / "filler").write_bytes(bytes(shutil.disk_usage(follower.data).free - 17 * MIB // 2))
+	js = cluster.connect(leader)
+	js.send("PUB s.a 0\r\n\r\n" * 120000)
+	js.reaches("S", 120000)
+	return js
+
+
 @test(server=False, natsd_only=True)
 def a_returning_follower_costs_an_idle_stream_nothing():
-	"""The messages take more of the follower's disk than it has, and more than max_bytes."""
 	with UnevenCluster((200, 200, 32)) as cluster:
 		leader, _, follower = cluster.servers
-		cluster.js.stream(max_bytes=4 * MIB)
-		cluster.elect(leader)
-		follower.stop()
-		(follower.data / "filler").write_bytes(bytes(shutil.disk_usage(follower.data).free - 17 * MIB // 2))
-		js = cluster.connect(leader)
-		js.send("PUB s.a 0\r\n\r\n" * 120000)
-		js.reaches("S", 120000)
+		js = publish_without(cluster, leader, follower)
 		time.sleep(2)  # the time for which a stream counts as receiving
 		cluster.start(follower)
 		wait_until(lambda: "'A > S' is stopped" in follower.log() or evicted(js), "a full follower", 60, 0.2)
@@ -399,6 +404,24 @@ def a_returning_follower_costs_an_idle_stream_nothing():
 		becomes(lambda: (js.store("s.a"), health(follower))[1], {"status": "ok"}, 60, 0.2, "the follower, with new publishes")
 		true(evicted(js) > 0, "nothing was evicted")
 		has_lost_only_its_excess(js, 4 * MIB)
+
+
+@test(server=False, natsd_only=True)
+def a_returning_follower_costs_an_idle_stream_nothing_under_a_new_leader():
+	"""That leader has only just stored a message that was published long before."""
+	with UnevenCluster((200, 200, 32)) as cluster:
+		leader, successor, follower = cluster.servers
+		js = publish_without(cluster, leader, follower)
+		becomes(lambda: successor.copy_of()["last_seq"], 120000, 60)
+		cluster.elect(leader, META)
+		with frozen(successor, "js"):
+			js.store("s.a")
+			time.sleep(2)  # the time for which a stream counts as receiving
+			cluster.start(follower)
+			follower.wait_log("'A > S' is stopped", 60)
+		cluster.elect(successor)
+		time.sleep(2)  # two of the follower's requests to evict
+		equal(successor.copy_of()["first_seq"], 1)
 
 
 @test(server=False, natsd_only=True)
