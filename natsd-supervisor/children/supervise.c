@@ -129,7 +129,7 @@ make_events(struct supervise *s, struct supervised *sd, struct err *e)
 int
 supervise_spawn(struct supervise *s, struct child *c, const struct program *p, struct err *e)
 {
-	char *const *wrapper = c->role == ROLE_FRONT ? s->setup.front_wrapper : NULL;
+	char *const *wrapper = c->role == ROLE_FRONT ? s->setup.front_wrapper : c->role == ROLE_JS ? s->setup.js_wrapper : NULL;
 	bool own_stderr = REPORTS_TO_STDERR || wrapper != NULL;
 	struct last_words *words = &c->words;
 	int log_fd, err_fd = -1;

@@ -42,6 +42,7 @@ struct supervise_setup {
 	/* Test builds only (killpoint.h); NULL otherwise. */
 	const char *kill_spec;	    /* "<role>: <place>@<n>", '*' behind it: in every life */
 	char *const *front_wrapper; /* words before the front's program */
+	char *const *js_wrapper;    /* the same for natsd-js */
 	bool probe;		    /* have every role try what it must not, into the log */
 
 	void (*on_ready)(void *ctx);	 /* once: all are up */

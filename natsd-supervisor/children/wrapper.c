@@ -10,35 +10,41 @@
 
 #define WORDS_MAX 32
 
-/* Kept for the life of the process. */
+struct wrapper {
+	char *text, *words[WORDS_MAX + 1];
+};
+
+/* The words of an environment variable, stored in `w`; NULL if it is empty or not set. */
 static char *const *
-split_words(const char *text)
+words_of(const char *variable, struct wrapper *w)
 {
-	static char *words[WORDS_MAX + 1], *copy;
+	const char *text = getenv(variable);
 	unsigned n = 0;
 	char *at;
 
-	if ((at = copy = strdup(text)) == NULL)
+	if (text == NULL || text[0] == '\0')
+		return (NULL);
+	if ((at = w->text = strdup(text)) == NULL)
 		fatal("out of memory");
 	while (n < WORDS_MAX) {
 		at += strspn(at, " ");
 		if (*at == '\0')
 			break;
-		words[n++] = at;
+		w->words[n++] = at;
 		at += strcspn(at, " ");
 		if (*at != '\0')
 			*at++ = '\0';
 	}
-	return (words);
+	return (w->words);
 }
 
 void
 wrapper_from_environment(struct supervise_setup *setup)
 {
-	const char *wrapper = getenv("NATSD_FRONT_WRAPPER");
+	static struct wrapper front, js;
 
 	setup->kill_spec = getenv("NATSD_KILL");
-	if (wrapper != NULL && wrapper[0] != '\0')
-		setup->front_wrapper = split_words(wrapper);
+	setup->front_wrapper = words_of("NATSD_FRONT_WRAPPER", &front);
+	setup->js_wrapper = words_of("NATSD_JS_WRAPPER", &js);
 	setup->probe = getenv("NATSD_PROBE") != NULL;
 }

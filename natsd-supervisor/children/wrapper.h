@@ -4,6 +4,7 @@
  *
  *	NATSD_KILL		a kill spec, see killpoint.h
  *	NATSD_FRONT_WRAPPER	words before natsd-front's program, separated by blanks
+ *	NATSD_JS_WRAPPER	the same for natsd-js
  *	NATSD_PROBE		every role tries what it must not, into the log
  */
 #ifndef SUPERVISOR_WRAPPER_H

@@ -2,6 +2,8 @@
 """A server that lacks its copy must not take an old assignment for a new one."""
 
 import signal
+import time
+from datetime import datetime
 from pathlib import Path
 
 from harness import add, becomes, build_dir, equal, main, true
@@ -75,6 +77,8 @@ def a_restored_stream_survives_its_receivers_new_disk_and_early_clock(c):
 	set_clock_back(receiver)
 	c.start(receiver)
 	await_all_copies(c)
+	c.elect(receiver, "S")
+	true(datetime.fromisoformat(c.js.api("STREAM.INFO.S")["ts"]).timestamp() < time.time() - 1800, "natsd-js has the early clock")
 
 
 @case()
