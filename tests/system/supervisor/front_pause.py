@@ -3,13 +3,14 @@
 
 import contextlib
 import os
+import random
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import Server, becomes, equal, gateways, leaves, main, need_long, test, topology, true, wait_until
+from harness import SEED, Server, becomes, equal, gateways, leaves, main, need_long, test, topology, true, wait_until
 from harness.build import need_kill_points
 from harness.installation import hand_over, restart_front
 from harness.operate import contains
@@ -42,7 +43,8 @@ while True:
 	for fd in fds:
 		os.close(fd)
 """
-BODY, MESSAGES = bytes(500_000), 300  # more than a link's backlog may be
+# More than a link's backlog may be, also on a leaf connection that compresses because its first round trip was slow.
+BODY, MESSAGES = random.Random(SEED).randbytes(500_000), 300
 HASTY = 'max_pending: 2MB\nwrite_deadline: "1s"\n'
 LOST = "; lost 1 connection to another server during the pause, so subscribers may have missed messages"
 
