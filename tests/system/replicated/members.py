@@ -83,6 +83,8 @@ def a_stream_without_a_complete_copy_is_rescued():
 		first = alone_with_messages(c)
 		with unable_to_fetch(*c.others(first)):
 			kept, other = grow(c)
+			for node in kept, other:
+				node.wait_log("Catchup for stream 'A > S' up to sequence 5", timeout=PATIENCE)
 			first.finish()
 		eventually(lambda: c.system.ask("SERVER.REMOVE", {"peer": first.name}).get("success"), "the server's removal")
 		eventually(lambda: c.js.ask("STREAM.PEER.REMOVE.S", {"peer": other.name}).get("success"), "the peer's removal")
