@@ -701,7 +701,10 @@ class Cluster(topology.Cluster):
 
 
 class Shared(contextlib.ExitStack):
-	"""The cases of a file run on one cluster, which is replaced only after a failure."""
+	"""The cases of a file run on one cluster, which is replaced only after a failure, or when it holds an orphan.
+
+	An orphan outlasts the deletion of its stream, and would block the next case's stream of that name.
+	"""
 
 	def __init__(self, kind=Cluster, **options):
 		super().__init__()
@@ -719,6 +722,8 @@ class Shared(contextlib.ExitStack):
 			cluster.calm("move", "step-down")
 			cluster.close_sessions()
 			equal([line for node in cluster.servers for line in node.complaints()], [])
+			if any("Detected orphaned" in node.log() for node in cluster.servers):
+				return
 			self.cluster, kept = cluster, self.pop_all()
 		self.push(kept)
 

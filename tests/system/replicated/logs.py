@@ -216,17 +216,20 @@ def lose_the_log_while_scaling_down(c, crash):
 	c.recover()
 	equal(c.hosts(count=1), [leader])
 	c.js.store("s.a")
+	return other
 
 
 @case(natsd_only=True)
 def a_memory_stream_scales_down_through_a_crash_of_its_last_member(c):
+	"""If the other server still has its copy at the crash, that is the last one with the messages, and becomes an orphan."""
 	lose_the_log_while_scaling_down(c, lambda node: node.crash())
 
 
 @case(natsd_only=True)
 def a_memory_stream_scales_down_through_a_crash_of_natsd_raft(c):
-	lose_the_log_while_scaling_down(c, lambda node: node.kill_role("raft"))
+	other = lose_the_log_while_scaling_down(c, lambda node: node.kill_role("raft"))
 	equal(c.js.state()["messages"], 4)
+	becomes(other.copy_of, None, PATIENCE)
 
 
 @case(natsd_only=True)
