@@ -14,6 +14,7 @@
 #include "common/json/pick.h"
 #include "natsd-js/replica/loss_match.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/stream_info.h"
 
 /* The timestamp of message `seq`; 0 if there is no such message, or it cannot be read. */
 static int64_t
@@ -36,12 +37,25 @@ successor_write_time(struct json_out *j, const struct replica *r, uint64_t seq)
 	return (!is_unfinished(result));
 }
 
+static bool
+may_omit_losses(struct json_value state)
+{
+	struct json_value list = pick(pick(state, "lost"), "msgs"), item;
+	unsigned n = 0;
+
+	for (size_t at = 0; n < LOST_SHOWN && pick_next(list, &at, &item);)
+		n++;
+	return (n == LOST_SHOWN);
+}
+
 /* Whether the copy with this state reaches `seq`, and has lost no message to damage that ours may hold. */
 static bool
 covers(const struct js_stream *s, struct json_value state, uint64_t seq)
 {
 	uint64_t lost = loss_match_state(s->stored, state, UINT64_MAX).needs;
 
+	if (may_omit_losses(state))
+		return (false);
 	return (pick_u64(state, "last_seq") >= seq && (lost == 0 || lost < stream_first_seq(s->stored)));
 }
 

@@ -8,7 +8,6 @@
 
 #define AT_ONE_KEY STR("at-one")
 
-#define LOST_SHOWN 10000u
 #define SUBJECTS_AT_ONCE 128u
 
 enum { STAGE_DELETED, STAGE_SUBJECTS };

@@ -12,6 +12,7 @@ enum info_part {	   /* bits */
 };
 
 #define SUBJECTS_PAGE 100000u
+#define LOST_SHOWN 10000u /* a state lists only so many lost sequences, the lowest ones */
 
 /* The long parts of a stream's state, borrowed from the request. */
 struct subject_page {

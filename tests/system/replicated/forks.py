@@ -13,8 +13,8 @@ from harness.web import page
 case = test(server=False, natsd_only=True)
 
 
-def begin(c):
-	c.js.stream()
+def begin(c, **config):
+	c.js.stream(**config)
 	c.js.fill(3)
 	c.agreed_state()
 
@@ -119,20 +119,22 @@ def a_removed_server_keeps_its_copy_until_the_stream_has_a_leader():
 @case
 def only_a_leader_with_all_its_messages_frees_a_removed_servers_copy():
 	"""The test answers in place of the replicas."""
+	shown = 10_000  # of the lost sequences
 	with Cluster(5) as c:
-		begin(c)
+		begin(c, first_seq=shown + 1)
 		removed, absent, behind = c.hosts()
 		group = c.js.group()["raft_group"]
 		leave_behind(c, behind, removed)
-		info = c.system.request("$JSC.SI.A.S", {"time_of": 23}).json
+		info = c.system.request("$JSC.SI.A.S", {"time_of": shown + 23}).json
 		leaderless = info | {"cluster": {"name": info["cluster"]["name"]}}
 		forked = info | {"natsd_time": info["natsd_time"] + 1}
-		damaged = info | {"state": info["state"] | {"lost": {"msgs": [11], "bytes": 0}}}
+		damaged, cut_short = (info | {"state": info["state"] | {"lost": {"msgs": lost, "bytes": 0}}}
+		                      for lost in ([shown + 11], list(range(1, shown + 1))))
 		remove_without_a_successor(c, group, removed, absent, behind)
 		questions = c.watch("$JSC.SI.A.S", "SYS")
 		c.start(removed)
 		question = eventually(lambda: (m := questions.js.poll(questions, 1)) and '"time_of"' in m.text and m, "its question")
-		for answer in leaderless, forked, damaged:
+		for answer in leaderless, forked, damaged, cut_short:
 			questions.js.post(question.reply, answer)
 		eventually(lambda: "Detected orphaned stream" in removed.log() or not removed.copy_of(), "its decision")
 		true(removed.copy_of(), "the copy is kept")
