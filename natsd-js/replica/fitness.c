@@ -365,6 +365,18 @@ has_better_copy(const struct replica *copy, uint64_t peer)
 	return (losses.offers > losses.needs);
 }
 
+bool
+fitness_would_give_way(const struct replica *r, uint64_t peer)
+{
+	const struct replica *copy = r->stream->replica;
+	struct fitness_report report = fitness_of_peer(asset_of(copy), peer);
+	struct loss_match losses = loss_match_now(copy->stream->stored, report.losses);
+
+	if (report.state < FITNESS_FULL)
+		return (false);
+	return (report.state != copy->log.standing.state ? report.state > copy->log.standing.state : losses.needs > losses.offers);
+}
+
 /* Whether a reachable member has a healthier copy.  An unhealthy copy assumes so until natsd-raft
  * has reported the members. */
 static bool

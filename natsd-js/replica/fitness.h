@@ -84,6 +84,10 @@ struct fitness_report fitness_of_peer(const struct asset *stream, uint64_t peer)
  * entry. */
 uint64_t fitness_lag(const struct replica *stream, uint64_t peer);
 
+/* fitness_would_give_way - whether the peer's copy has a fault because of which it would return the
+ * leadership to this server.  `r` is the replica of the stream or of one of its consumers. */
+bool fitness_would_give_way(const struct replica *r, uint64_t peer);
+
 /* fitness_last_repairable - the highest lost sequence that another member may hold; 0: none. */
 uint64_t fitness_last_repairable(const struct replica *);
 

@@ -144,6 +144,14 @@ complete_peers(const struct step *x)
 /* ---- the steps ---- */
 
 static bool
+hand_over(const struct step *x, uint64_t successor)
+{
+	if (x->r->step_down == STEP_DOWN_NONE)
+		replica_step_down(x->r, successor);
+	return (wait_for(x, "membership", "stepping down before removing ourselves"));
+}
+
+static bool
 remove_member(const struct step *x, uint64_t id)
 {
 	struct peers successors = peers_common(&x->ready, &x->desired->peers);
@@ -152,12 +160,11 @@ remove_member(const struct step *x, uint64_t id)
 		group_command(&x->r->group, GROUP_REMOVE_PEER, id, STR_NONE);
 		return (wait_for(x, "membership", "waiting for membership change to commit"));
 	}
-	peers_remove(&successors, id);
-	if (successors.n == 0)
-		return (wait_for(x, "membership", "waiting for a desired peer to step down to"));
-	if (x->r->step_down == STEP_DOWN_NONE)
-		replica_step_down(x->r, successors.id[0]);
-	return (wait_for(x, "membership", "stepping down before removing ourselves"));
+	/* A hand-over that comes back would also start that copy's repair over. */
+	PEERS_FOREACH(peer, &successors)
+		if (peer != id && !fitness_would_give_way(x->r, peer))
+			return (hand_over(x, peer));
+	return (wait_for(x, "membership", "waiting for a desired peer to step down to"));
 }
 
 /* Returns this server and the members that are online and hold all committed entries.  Raft counts
