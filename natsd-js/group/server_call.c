@@ -136,15 +136,40 @@ call_cancel(struct call *call)
 	call->id = 0;
 }
 
-void
-call_send_through(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, uint64_t part,
-    struct str body)
+static void
+send_request(const struct call *call, struct gate *gate, struct lane *lane, uint64_t part, struct frame_pub pub)
 {
 	char reply[CALL_INBOX_MAX + 2 * 21];
 
 	(void)snprintf(reply, sizeof(reply), "%s.%" PRIu64 ".%" PRIu64, call->js->calls->inbox, call->id, part);
-	gate_publish(gate, lane,
-	    &(struct frame_pub){ .account = ACCOUNT_SYSTEM, .subject = subject, .reply = str_of(reply), .payload = body });
+	pub.account = ACCOUNT_SYSTEM;
+	pub.reply = str_of(reply);
+	gate_publish(gate, lane, &pub);
+}
+
+void
+call_send_through(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, uint64_t part,
+    struct str body)
+{
+	send_request(call, gate, lane, part, (struct frame_pub){ .subject = subject, .payload = body });
+}
+
+void
+call_send_for(const struct call *call, const struct js_account *account, struct str subject, uint64_t part, struct str body)
+{
+	struct buf headers = BUF_UNBOUNDED;
+	struct json_out j;
+
+	must(buf_add_str(&headers, STR("NATS/1.0\r\nNats-Request-Info: ")));
+	json_begin(&j, &headers, 0);
+	json_object_begin(&j);
+	json_kstr(&j, "acc", account->name);
+	json_object_end(&j);
+	must(json_end(&j));
+	must(buf_add_str(&headers, STR("\r\n\r\n")));
+	send_request(call, NULL, js_memory_lane(call->js), part,
+	    (struct frame_pub){ .subject = subject, .headers = buf_str(&headers), .payload = body });
+	buf_free(&headers);
 }
 
 /* Sends a request to another server.  If the call belongs to a stream, the request leaves only when

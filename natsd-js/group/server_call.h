@@ -66,6 +66,9 @@ uint64_t call_part(const struct request *);
  * that of the changes so far in the gate's Raft log or, if the gate is NULL, in the lane. */
 void call_send_through(const struct call *, struct gate *, struct lane *, struct str subject, uint64_t part, struct str body);
 
+/* call_send_for - like call_send, for a request to the JetStream API on behalf of `account`. */
+void call_send_for(const struct call *, const struct js_account *account, struct str subject, uint64_t part, struct str body);
+
 /* call_publish - publishes a message in the system account, without tracking replies. */
 void call_publish(struct jetstream *, struct str subject, struct str reply, struct str payload);
 
