@@ -125,6 +125,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/copy_audit.c \
 	natsd-js/replica/fitness.c natsd-js/replica/fitness.h \
 	natsd-js/replica/loss_match.c natsd-js/replica/loss_match.h \
+	natsd-js/replica/read_back.c natsd-js/replica/read_back.h \
 	natsd-js/replica/refetch.c \
 	natsd-js/replica/replica_check.c \
 	natsd-js/replica/catchup_receive.c \

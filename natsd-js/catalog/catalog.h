@@ -151,6 +151,7 @@ struct cluster {
 	/* Bytes sent to followers that are catching up and not yet acknowledged, over all
 	 * streams. */
 	uint64_t catchup_bytes;
+	unsigned read_backs; /* copies that are getting their messages from a nats-server (replica/read_back.h) */
 	/* Scratch buffers: to encode an outgoing message, and to decompress an incoming one. */
 	struct buf text, unpacked;
 

@@ -37,6 +37,7 @@ static void
 inquire(struct replica *r)
 {
 	r->log.inquiries += r->cluster->was_current && group_is_current(&r->cluster->meta);
+	r->log.inquire_at = r->cluster->js->now + INQUIRY_NS;
 	tombstones_ask(r);
 }
 
@@ -48,6 +49,7 @@ orphans_suspect(struct replica *r)
 	if (!replica_is_assigned(r))
 		return;
 	r->log.inquiries = 0;
+	r->log.inquire_at = 0;
 	replica_set_tenure(r, TENURE_UNCLEAR);
 	tombstones_ask(r);
 	orphans_review_in(r->cluster, 0);
@@ -68,14 +70,15 @@ static void
 review_unassigned(struct replica *r)
 {
 	struct assignment names = { .account = r->stream->account->name, .stream = r->stream->name };
+	bool is_due = r->cluster->js->now >= r->log.inquire_at; /* other copies cause reviews too */
 
 	if (tombstones_deletion_reason(r) != NULL) {
 		asset_unsettle(asset_get(r->cluster, &names));
-	} else if (r->log.tenure == TENURE_UNCLEAR && r->log.inquiries >= INQUIRIES) {
+	} else if (is_due && r->log.tenure == TENURE_UNCLEAR && r->log.inquiries >= INQUIRIES) {
 		declare_orphan(r);
 		/* A new stream of the same name may be waiting for this decision. */
 		js_signal(r->cluster->js, WAIT_PEER);
-	} else {
+	} else if (is_due) {
 		inquire(r);
 	}
 	orphans_review_in(r->cluster, r->log.tenure == TENURE_UNCLEAR ? INQUIRY_NS : ORPHAN_NS);

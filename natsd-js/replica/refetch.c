@@ -12,6 +12,7 @@
 #include <inttypes.h>
 
 #include "common/json/pick.h"
+#include "natsd-js/replica/read_back.h"
 #include "natsd-js/replica/reconcile.h"
 
 #define RETRY_NS NS_PER_S
@@ -75,6 +76,7 @@ refetch_begin(struct replica *r, uint64_t from)
 	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
 	    "sequence %" PRIu64, REPLICA_ARG(r), from);
 	r->stream->repair_from = from;
+	read_back_free(r);
 	replica_replay(r);
 	/* Force a compaction of the Raft log soon after this replay.  If the log's own entries make
 	 * the copy differ from the leader's, a second repair then cannot replay them, and fetches
@@ -247,8 +249,7 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 
 /* Plans the repair of a copy that has lost messages: chooses the lost message from which the copy
  * is truncated and fetched again.  The leader must have all messages from there on, except those
- * that every copy has lost.  Then asks the leader to check that it can read them, unless it is a
- * nats-server, which has no such check. */
+ * that every copy has lost. */
 static void
 plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_last_seq)
 {
@@ -263,15 +264,31 @@ plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_la
 		x->from = from;
 		x->verified = from - (from > 0);
 		x->asked = 0;
-		x->end = node_of(r->cluster, leader->peer)->plain ? 0 : its_last_seq;
+		x->end = its_last_seq;
+		read_back_free(r);
 	}
-	if (from != 0)
+}
+
+/* Has the leader show that it can read the messages that the planned cut removes here. */
+static void
+verify_for_cut(struct replica *r, uint64_t leader, struct request *rq, struct json_value info)
+{
+	struct refetch *x = &r->log.refetch;
+
+	if (x->from == 0)
+		return;
+	if (!node_of(r->cluster, leader)->plain) {
 		verify_next_slice(r);
+	} else if (read_back_continue(r, (struct read_back_goal){ leader, x->from, x->end, refetch_ask }, rq, info)) {
+		x->verified = x->end;
+		replica_due(r, rq->js->now);
+	}
 }
 
 static void
-take_info(struct replica *r, struct json_value info)
+take_info(struct replica *r, struct request *rq)
 {
+	struct json_value info = pick_document(rq->msg.payload);
 	struct arena memory = ARENA_INIT;
 	struct str name = pick_str(pick(info, "cluster"), "leader", &memory);
 	struct fitness_report leader = fitness_of_peer(asset_of(r), name.n > 0 ? peer_of_name(name) : 0);
@@ -280,10 +297,12 @@ take_info(struct replica *r, struct json_value info)
 	arena_free(&memory);
 	if (leader.peer == 0 || (has_losses ? leader.state != FITNESS_DAMAGED : leader.state >= FITNESS_UNREADABLE))
 		return;
-	if (r->stream->offline == NULL)
+	if (r->stream->offline == NULL) {
 		plan_cut(r, &leader, pick_u64(pick(info, "state"), "last_seq"));
-	else if (!has_losses)
+		verify_for_cut(r, leader.peer, rq, info);
+	} else if (!has_losses) {
 		plan_discard(r, leader.peer, pick(info, "state"));
+	}
 }
 
 static void
@@ -292,7 +311,7 @@ take_reply(struct request *rq, void *replica)
 	struct replica *r = replica;
 
 	if (call_part(rq) == 0) {
-		take_info(r, pick_document(rq->msg.payload));
+		take_info(r, rq);
 	} else if (call_part(rq) == r->log.refetch.asked) {
 		r->log.refetch.verified = r->log.refetch.asked;
 		(r->stream->offline != NULL ? verify_for_discard : verify_next_slice)(r);

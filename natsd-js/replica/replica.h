@@ -10,6 +10,8 @@
  *	replica.c		leading and following; joining and leaving a group
  *	step_down.c		giving up the lead without leaving a request unanswered
  *	tenure.c		leaving service as an orphan
+ *	successor.c		whether a copy that has left its group may be deleted
+ *	read_back.h		whether a leading nats-server has the messages that a copy is to give up
  *	replica_keep.c		its state in the store
  *	replica_info.c		the member "cluster" of info; requests of other servers; health
  *	replica_diagnosis.c	why its group keeps a consumer or source from working
@@ -105,6 +107,16 @@ struct refetch {
 	uint64_t leader, span;
 };
 
+/* A copy that has left its group is deleted only after this check that another server, normally the
+ * stream's leader, can read all of the copy's messages. */
+struct successor {
+	struct call call;
+	/* The natsd that is reading its messages, the sequence that it has reached, and when. */
+	uint64_t peer, read_up_to;
+	int64_t read_at;
+	uint64_t has_up_to; /* the copy's last sequence, once the check is complete */
+};
+
 /* A memory stream's restart from a copy that may have lacked messages of an unreachable server
  * (log_revival.c).  Messages from `first_seq` on that are older than `time` have been replaced.
  * A server that misses more than REVIVALS_MAX finds such messages only by its audit (copy_audit.c). */
@@ -145,8 +157,9 @@ struct stream_log {
 	 * had_lost_meta_log: its stored record says that the meta log that assigned it was lost. */
 	bool was_loaded, had_lost_meta_log;
 	/* How often the other servers were asked whether the stream was deleted, while the meta log
-	 * was current. */
+	 * was current and the check of the leader's messages (successor.c) did not advance. */
 	unsigned inquiries;
+	int64_t inquire_at; /* the earliest time at which they are asked again */
 	/* Cursor over the consumers of an unassigned stream while orphans_release removes their
 	 * replicas. */
 	struct name_walk *released;
@@ -189,12 +202,8 @@ struct stream_log {
 	struct audit *audit;
 	struct standing standing;
 	struct refetch refetch;
-	struct {
-		struct call call;
-		/* After this copy has left its group: the sequence up to which the present leader
-		 * has confirmed that it has the messages. */
-		uint64_t has_up_to;
-	} successor;
+	struct successor successor;
+	struct read_back *read_back;
 	struct stream_summary summary; /* the contents of the snapshot that is being taken */
 	uint64_t summarized; /* `summary` lists the deleted messages up to this sequence */
 	bool summarizing;
@@ -349,13 +358,15 @@ void replica_set_tenure(struct replica *, enum tenure);
 void replica_withdraw(struct replica *);
 enum result replica_release(struct replica *);
 
-/* successor_ask - for a copy that has left its group: asks the stream's present leader whether it
- * has all of the copy's messages.  If it does, the copy is considered for deletion again.
- * successor_write_time - adds the timestamp of message `seq` to the reply to that request.  Returns
- * false if the message cannot be read yet. */
+/* successor_ask - for a copy that has left its group: starts or continues the check that the stream's
+ *	leader has all of its messages.  If it has, the copy is considered for deletion again.
+ * successor_cancel - stops an incomplete check; the next one starts over.
+ * successor_answer - on the server that is asked: adds its part to the reply with stream info, if
+ *	`question` is from successor_ask().  If it is unfinished, repeat the request. */
 void successor_ask(struct replica *);
 bool successor_has_all(const struct replica *);
-bool successor_write_time(struct json_out *, const struct replica *, uint64_t seq);
+void successor_cancel(struct replica *);
+enum result successor_answer(struct json_out *, const struct replica *, struct json_value question);
 
 /* replica_set_aside - permanently takes a stream's copy out of service, keeping its data, because
  * its contents contradict the leader's.

@@ -244,7 +244,7 @@ take_info_request(struct request *rq, void *replica)
 		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);
 		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
-		if (pick_u64(question, "time_of") != 0 && !successor_write_time(&j, r, pick_u64(question, "time_of")))
+		if (request_yield(rq, successor_answer(&j, r, question)))
 			return;
 		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
 	} else {

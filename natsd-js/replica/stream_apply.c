@@ -543,7 +543,7 @@ stream_log_free(struct replica *r)
 	r->log.refetch.differs_from = 0;
 	call_cancel(&r->log.standing.poll);
 	call_cancel(&r->log.refetch.call);
-	call_cancel(&r->log.successor.call);
+	successor_cancel(r);
 	r->log.refetch.from = 0;
 	end_batch(r);
 	walk_reset(&r->log.assigned);

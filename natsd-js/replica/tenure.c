@@ -25,7 +25,7 @@ replica_set_tenure(struct replica *r, enum tenure tenure)
 {
 	r->log.tenure = tenure;
 	if (tenure == TENURE_ASSIGNED) {
-		call_cancel(&r->log.successor.call);
+		successor_cancel(r);
 		r->log.successor.has_up_to = 0;
 		group_wake(&r->group);
 	} else {

@@ -1,0 +1,278 @@
+/* The requests are STREAM.MSG.GET, since a nats-server with the only replica serves no catch-up. */
+#include "config.h"
+
+#include "natsd-js/replica/read_back.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/json/pick.h"
+#include "common/subject/subject.h"
+#include "natsd-js/replica/replica.h"
+
+/* The requests share the leader's API queue with those of clients.  So a server reads back at most
+ * COPIES_MAX copies at once, each with at most BATCH_MAX requests for about BATCH_BYTES. */
+#define COPIES_MAX 8u
+#define BATCH_MAX 32u
+#define BATCH_BYTES ((uint64_t)1 << 20)
+#define SILENCE_NS (5 * NS_PER_S) /* a batch that takes longer is sent again later */
+#define NO_MESSAGE_FOUND 10037
+
+struct own_message {
+	uint64_t seq, bytes;
+	int64_t time;
+	bool is_only_of_subject; /* the stream removes it when its subject gets another message */
+};
+
+/* The stream's limits and the leader's state, as of its last stream info.  0: no limit. */
+struct leader_limits {
+	uint64_t first_seq, messages, bytes;
+	uint64_t max_msgs, max_bytes, max_age;
+	bool keeps_one_per_subject;
+};
+
+struct read_back {
+	struct replica *replica;
+	struct read_back_goal goal;
+	struct leader_limits limits;
+	uint64_t next;		    /* all sequences before this one have passed the check */
+	struct own_message missing; /* the first message that the leader has not returned; seq 0: none */
+	uint64_t logged_seq;	    /* the last missing message that the log has named */
+
+	struct call call; /* open while this copy counts towards COPIES_MAX */
+	struct timer silence;
+	uint64_t after_batch; /* the sequence that follows the present batch */
+	struct own_message awaited[BATCH_MAX];
+	unsigned awaited_count;
+};
+
+enum result
+read_back_next_message(struct stream *stored, uint64_t seq, struct store_message *m)
+{
+	uint64_t last;
+	enum result result;
+	struct err err;
+
+	while ((result = STORE_TRY(stream_next_run(stored, seq, &seq, &last, &err))) == RESULT_OK &&
+	    (result = STORE_TRY(stream_load(stored, seq, m, &err))) == RESULT_DAMAGED && stream_lost_after(stored, seq - 1) == seq)
+		seq = stream_lost_run_end(stored, seq) + 1;
+	return (result);
+}
+
+/* ---- messages that the leader need not have ---- */
+
+static struct leader_limits
+limits_of(struct json_value info)
+{
+	struct json_value config = pick(info, "config"), state = pick(info, "state");
+	bool discards_old = str_eq(pick(config, "discard").text, STR("\"old\""));
+
+	return ((struct leader_limits){ .first_seq = pick_u64(state, "first_seq"), .messages = pick_u64(state, "messages"),
+	    .bytes = pick_u64(state, "bytes"), .max_msgs = discards_old ? pick_u64(config, "max_msgs") : 0,
+	    .max_bytes = discards_old ? pick_u64(config, "max_bytes") : 0, .max_age = pick_u64(config, "max_age"),
+	    .keeps_one_per_subject = pick_u64(config, "max_msgs_per_subject") == 1 });
+}
+
+/* Whether a leader that has lost nothing would have removed this message as well. */
+static bool
+limits_remove(const struct read_back *b, const struct own_message *own)
+{
+	const struct leader_limits *l = &b->limits;
+	int64_t wall = b->replica->stream->js->wall;
+
+	if (own->seq >= l->first_seq)
+		return (false);
+	return ((l->max_age > 0 && own->time < wall && (uint64_t)wall - (uint64_t)own->time >= l->max_age) ||
+	    (l->max_msgs > 0 && l->messages >= l->max_msgs) || (l->max_bytes > 0 && l->bytes + own->bytes > l->max_bytes));
+}
+
+static bool
+is_still_missing(const struct read_back *b)
+{
+	struct store_message m;
+	struct err err;
+
+	return (b->missing.seq != 0 && !limits_remove(b, &b->missing) &&
+	    STORE_TRY(stream_load(b->replica->stream->stored, b->missing.seq, &m, &err)) != RESULT_NONE);
+}
+
+/* ---- requests ---- */
+
+static void
+stop_reading(struct read_back *b)
+{
+	b->replica->cluster->read_backs -= call_is_open(&b->call);
+	call_cancel(&b->call);
+	timer_stop(&js_memory_lane(b->replica->stream->js)->timers, &b->silence);
+	b->awaited_count = 0;
+}
+
+static void
+on_silence(struct timer *t)
+{
+	stop_reading(OWNER_OF(t, struct read_back, silence));
+}
+
+static void
+ask_for(struct read_back *b, const struct own_message *own, struct str message_subject)
+{
+	const struct js_stream *s = b->replica->stream;
+	char subject[CALL_SUBJECT_MAX];
+	struct json_out j;
+
+	(void)snprintf(subject, sizeof(subject), "$JS.API.STREAM.MSG.GET.%s", s->name.p);
+	call_body_begin(s->js, &j);
+	json_ku64(&j, "seq", own->seq);
+	if (own->is_only_of_subject)
+		json_kstr(&j, "next_by_subj", message_subject);
+	call_send_for(&b->call, s->account, str_of(subject), own->seq, call_body_end(&j));
+	b->awaited[b->awaited_count++] = *own;
+}
+
+/* RESULT_NONE: the batch reaches the end of the goal. */
+static enum result
+ask_for_batch(struct read_back *b)
+{
+	struct store_message m;
+	uint64_t bytes = 0;
+
+	for (unsigned n = 0; n < BATCH_MAX && bytes < BATCH_BYTES; n++) {
+		enum result result = read_back_next_message(b->replica->stream->stored, b->after_batch, &m);
+		struct own_message own;
+
+		if (result == RESULT_NONE || (result == RESULT_OK && m.seq > b->goal.last)) {
+			b->after_batch = b->goal.last + 1;
+			return (RESULT_NONE);
+		}
+		if (result != RESULT_OK)
+			return (result);
+		own = (struct own_message){ m.seq, store_message_bytes(&m), m.time,
+			b->limits.keeps_one_per_subject && subject_valid_publish(m.subject) };
+		if (!limits_remove(b, &own))
+			ask_for(b, &own, m.subject);
+		b->after_batch = m.seq + 1;
+		bytes += own.bytes;
+		steps_take(1);
+	}
+	return (RESULT_OK);
+}
+
+static void
+advance(struct read_back *b, uint64_t next)
+{
+	if (next > b->next)
+		b->replica->log.inquiries = 0;
+	b->next = next;
+}
+
+/* Called when no request is unanswered.  Sends the next batch, or ends the reading. */
+static void
+read_on(struct read_back *b, struct request *rq)
+{
+	enum result result = b->missing.seq == 0 ? RESULT_OK : RESULT_ERROR;
+
+	timer_set(&js_memory_lane(rq->js)->timers, &b->silence, rq->js->now + SILENCE_NS);
+	while (result == RESULT_OK && b->awaited_count == 0) {
+		advance(b, b->after_batch);
+		if ((result = ask_for_batch(b)) == RESULT_OK && steps_spent())
+			result = RESULT_AGAIN;
+	}
+	if (b->awaited_count > 0 || request_yield(rq, result))
+		return;
+	stop_reading(b);
+	advance(b, b->missing.seq != 0 ? b->missing.seq : b->after_batch);
+	if (result == RESULT_NONE)
+		b->goal.ask_info(b->replica);
+}
+
+/* ---- replies ---- */
+
+/* Whether the leader has returned the same message, or the newer one that has replaced it. */
+static bool
+accounts_for(struct json_value message, const struct own_message *own)
+{
+	uint64_t seq = pick_u64(message, "seq");
+
+	return (seq == own->seq ? pick_time(message, "time") == own->time : seq > own->seq && own->is_only_of_subject);
+}
+
+static void
+take_message(struct request *rq, void *read_back)
+{
+	struct json_value reply = pick_document(rq->msg.payload), message = pick(reply, "message");
+	struct read_back *b = read_back;
+
+	if (message.kind != JSON_OBJECT && pick_u64(pick(reply, "error"), "err_code") != NO_MESSAGE_FOUND)
+		return;
+	for (struct own_message *own = b->awaited; own < b->awaited + b->awaited_count; own++)
+		if (own->seq == call_part(rq)) {
+			if (!accounts_for(message, own) && (b->missing.seq == 0 || own->seq < b->missing.seq))
+				b->missing = *own;
+			*own = b->awaited[--b->awaited_count];
+			break;
+		}
+	if (b->awaited_count == 0)
+		read_on(b, rq);
+}
+
+/* ---- the whole ---- */
+
+static struct read_back *
+read_back_for(struct replica *r, struct read_back_goal goal)
+{
+	struct read_back *b = r->log.read_back;
+
+	if (b == NULL || b->goal.leader != goal.leader || b->goal.first != goal.first || b->goal.ask_info != goal.ask_info) {
+		read_back_free(r);
+		b = r->log.read_back = must_alloc(sizeof(*b));
+		*b = (struct read_back){ .replica = r, .next = goal.first, .silence.fire = on_silence };
+	}
+	b->goal = goal;
+	return (b);
+}
+
+static void
+log_missing(struct read_back *b)
+{
+	const struct replica *r = b->replica;
+
+	if (b->logged_seq != b->missing.seq)
+		log_warn("JetStream " REPLICA_FMT " keeps its messages: its leader " STR_FMT " does not return message %" PRIu64
+		    ", and a nats-server does not tell a loss from a removal", REPLICA_ARG(r),
+		    STR_ARG(node_of(r->cluster, b->goal.leader)->name), b->missing.seq);
+	b->logged_seq = b->missing.seq;
+}
+
+bool
+read_back_continue(struct replica *r, struct read_back_goal goal, struct request *rq, struct json_value info)
+{
+	struct read_back *b = read_back_for(r, goal);
+
+	b->limits = limits_of(info);
+	if (call_is_open(&b->call)) {
+		if (b->awaited_count == 0)
+			read_on(b, rq);
+	} else if (is_still_missing(b)) {
+		log_missing(b);
+	} else if (b->next > goal.last) {
+		return (true);
+	} else if (r->cluster->read_backs == COPIES_MAX) {
+		r->log.inquiries = 0; /* a dropped copy that waits for its turn is no orphan yet */
+	} else {
+		r->cluster->read_backs++;
+		call_begin(&b->call, rq->js, take_message, b);
+		b->missing.seq = 0;
+		b->after_batch = b->next;
+		read_on(b, rq);
+	}
+	return (false);
+}
+
+void
+read_back_free(struct replica *r)
+{
+	if (r->log.read_back != NULL)
+		stop_reading(r->log.read_back);
+	free(r->log.read_back);
+	r->log.read_back = NULL;
+}
