@@ -4,6 +4,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/currency.py \
 	tests/system/replicated/departures.py \
 	tests/system/replicated/diagnosis.py \
+	tests/system/replicated/dropped.py \
 	tests/system/replicated/faults.py \
 	tests/system/replicated/formats.py \
 	tests/system/replicated/forks.py \
