@@ -3,6 +3,8 @@
 
 #include "natsd-js/replica/read_back.h"
 
+#include <sys/param.h>
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -15,20 +17,22 @@
 #define COPIES_MAX 8u
 #define BATCH_MAX 32u
 #define BATCH_BYTES ((uint64_t)1 << 20)
-#define SILENCE_NS (5 * NS_PER_S) /* a batch that takes longer is sent again later */
+#define SILENCE_NS (5 * NS_PER_S) /* a request without a reply for so long is sent again later */
 #define NO_MESSAGE_FOUND 10037
 
 struct own_message {
-	uint64_t seq, bytes;
-	int64_t time;
-	bool is_only_of_subject; /* the stream removes it when its subject gets another message */
+	uint64_t seq;
+	int64_t time, expires; /* as in struct store_message */
+	uint64_t asked_from;   /* the sequence in the unanswered request */
+	/* If the leader lacks this message, so many more on its subject show that they have displaced
+	 * it.  0: the stream has no such limit. */
+	uint64_t displaced_by;
 };
 
 /* The stream's limits and the leader's state, as of its last stream info.  0: no limit. */
 struct leader_limits {
 	uint64_t first_seq, messages, bytes;
-	uint64_t max_msgs, max_bytes, max_age;
-	bool keeps_one_per_subject;
+	uint64_t max_msgs, max_bytes, max_age, max_per_subject;
 };
 
 struct read_back {
@@ -38,6 +42,7 @@ struct read_back {
 	uint64_t next;		    /* all sequences before this one have passed the check */
 	struct own_message missing; /* the first message that the leader has not returned; seq 0: none */
 	uint64_t logged_seq;	    /* the last missing message that the log has named */
+	uint64_t largest;	    /* the bytes of the largest message so far */
 
 	struct call call; /* open while this copy counts towards COPIES_MAX */
 	struct timer silence;
@@ -70,20 +75,27 @@ limits_of(struct json_value info)
 	return ((struct leader_limits){ .first_seq = pick_u64(state, "first_seq"), .messages = pick_u64(state, "messages"),
 	    .bytes = pick_u64(state, "bytes"), .max_msgs = discards_old ? pick_u64(config, "max_msgs") : 0,
 	    .max_bytes = discards_old ? pick_u64(config, "max_bytes") : 0, .max_age = pick_u64(config, "max_age"),
-	    .keeps_one_per_subject = pick_u64(config, "max_msgs_per_subject") == 1 });
+	    .max_per_subject = pick_bool(config, "discard_new_per_subject") ? 0 : pick_u64(config, "max_msgs_per_subject") });
 }
 
-/* Whether a leader that has lost nothing would have removed this message as well. */
+static bool
+has_expired(const struct own_message *own, uint64_t max_age, int64_t wall)
+{
+	if (own->expires == STORE_NEVER)
+		return (false);
+	return ((own->expires != 0 && own->expires <= wall) ||
+	    (max_age > 0 && own->time < wall && (uint64_t)wall - (uint64_t)own->time >= max_age));
+}
+
+/* Whether a leader that has lost nothing would have removed this message as well.  A stream at its
+ * max_bytes has less room left than the size of the last message that it removed. */
 static bool
 limits_remove(const struct read_back *b, const struct own_message *own)
 {
 	const struct leader_limits *l = &b->limits;
-	int64_t wall = b->replica->stream->js->wall;
+	bool is_full = (l->max_msgs > 0 && l->messages >= l->max_msgs) || (l->max_bytes > 0 && l->bytes + b->largest > l->max_bytes);
 
-	if (own->seq >= l->first_seq)
-		return (false);
-	return ((l->max_age > 0 && own->time < wall && (uint64_t)wall - (uint64_t)own->time >= l->max_age) ||
-	    (l->max_msgs > 0 && l->messages >= l->max_msgs) || (l->max_bytes > 0 && l->bytes + own->bytes > l->max_bytes));
+	return ((is_full && own->seq < l->first_seq) || has_expired(own, l->max_age, b->replica->stream->js->wall));
 }
 
 static bool
@@ -114,6 +126,14 @@ on_silence(struct timer *t)
 }
 
 static void
+expect_reply(struct read_back *b)
+{
+	struct jetstream *js = b->replica->stream->js;
+
+	timer_set(&js_memory_lane(js)->timers, &b->silence, js->now + SILENCE_NS);
+}
+
+static void
 ask_for(struct read_back *b, const struct own_message *own, struct str message_subject)
 {
 	const struct js_stream *s = b->replica->stream;
@@ -122,9 +142,10 @@ ask_for(struct read_back *b, const struct own_message *own, struct str message_s
 
 	(void)snprintf(subject, sizeof(subject), "$JS.API.STREAM.MSG.GET.%s", s->name.p);
 	call_body_begin(s->js, &j);
-	json_ku64(&j, "seq", own->seq);
-	if (own->is_only_of_subject)
+	json_ku64(&j, "seq", own->asked_from);
+	if (own->displaced_by > 0)
 		json_kstr(&j, "next_by_subj", message_subject);
+	expect_reply(b);
 	call_send_for(&b->call, s->account, str_of(subject), own->seq, call_body_end(&j));
 	b->awaited[b->awaited_count++] = *own;
 }
@@ -146,23 +167,16 @@ ask_for_batch(struct read_back *b)
 		}
 		if (result != RESULT_OK)
 			return (result);
-		own = (struct own_message){ m.seq, store_message_bytes(&m), m.time,
-			b->limits.keeps_one_per_subject && subject_valid_publish(m.subject) };
+		own = (struct own_message){ .seq = m.seq, .time = m.time, .expires = m.expires, .asked_from = m.seq,
+			.displaced_by = subject_valid_publish(m.subject) ? b->limits.max_per_subject : 0 };
+		b->largest = MAX(b->largest, store_message_bytes(&m));
 		if (!limits_remove(b, &own))
 			ask_for(b, &own, m.subject);
 		b->after_batch = m.seq + 1;
-		bytes += own.bytes;
+		bytes += store_message_bytes(&m);
 		steps_take(1);
 	}
 	return (RESULT_OK);
-}
-
-static void
-advance(struct read_back *b, uint64_t next)
-{
-	if (next > b->next)
-		b->replica->log.inquiries = 0;
-	b->next = next;
 }
 
 /* Called when no request is unanswered.  Sends the next batch, or ends the reading. */
@@ -171,29 +185,40 @@ read_on(struct read_back *b, struct request *rq)
 {
 	enum result result = b->missing.seq == 0 ? RESULT_OK : RESULT_ERROR;
 
-	timer_set(&js_memory_lane(rq->js)->timers, &b->silence, rq->js->now + SILENCE_NS);
+	expect_reply(b);
 	while (result == RESULT_OK && b->awaited_count == 0) {
-		advance(b, b->after_batch);
+		b->next = b->after_batch;
 		if ((result = ask_for_batch(b)) == RESULT_OK && steps_spent())
 			result = RESULT_AGAIN;
 	}
 	if (b->awaited_count > 0 || request_yield(rq, result))
 		return;
 	stop_reading(b);
-	advance(b, b->missing.seq != 0 ? b->missing.seq : b->after_batch);
+	b->next = b->missing.seq != 0 ? b->missing.seq : b->after_batch;
 	if (result == RESULT_NONE)
 		b->goal.ask_info(b->replica);
 }
 
 /* ---- replies ---- */
 
-/* Whether the leader has returned the same message, or the newer one that has replaced it. */
-static bool
-accounts_for(struct json_value message, const struct own_message *own)
+/* Takes the leader's reply about `own`: that message, a newer one on its subject, or none. */
+static void
+judge_reply(struct read_back *b, struct own_message own, struct json_value message)
 {
 	uint64_t seq = pick_u64(message, "seq");
+	bool is_newer = own.displaced_by > 0 && seq > own.seq && seq >= own.asked_from;
+	struct arena memory = ARENA_INIT;
 
-	return (seq == own->seq ? pick_time(message, "time") == own->time : seq > own->seq && own->is_only_of_subject);
+	if (seq == own.seq ? pick_time(message, "time") == own.time : is_newer && own.displaced_by == 1)
+		return;
+	if (is_newer) {
+		own.displaced_by--;
+		own.asked_from = seq + 1;
+		ask_for(b, &own, pick_str(message, "subject", &memory));
+		arena_free(&memory);
+	} else if (b->missing.seq == 0 || own.seq < b->missing.seq) {
+		b->missing = own;
+	}
 }
 
 static void
@@ -204,11 +229,12 @@ take_message(struct request *rq, void *read_back)
 
 	if (message.kind != JSON_OBJECT && pick_u64(pick(reply, "error"), "err_code") != NO_MESSAGE_FOUND)
 		return;
-	for (struct own_message *own = b->awaited; own < b->awaited + b->awaited_count; own++)
-		if (own->seq == call_part(rq)) {
-			if (!accounts_for(message, own) && (b->missing.seq == 0 || own->seq < b->missing.seq))
-				b->missing = *own;
-			*own = b->awaited[--b->awaited_count];
+	for (unsigned i = 0; i < b->awaited_count; i++)
+		if (b->awaited[i].seq == call_part(rq)) {
+			struct own_message own = b->awaited[i];
+
+			b->awaited[i] = b->awaited[--b->awaited_count];
+			judge_reply(b, own, message);
 			break;
 		}
 	if (b->awaited_count == 0)
@@ -256,9 +282,7 @@ read_back_continue(struct replica *r, struct read_back_goal goal, struct request
 		log_missing(b);
 	} else if (b->next > goal.last) {
 		return (true);
-	} else if (r->cluster->read_backs == COPIES_MAX) {
-		r->log.inquiries = 0; /* a dropped copy that waits for its turn is no orphan yet */
-	} else {
+	} else if (r->cluster->read_backs < COPIES_MAX) {
 		r->cluster->read_backs++;
 		call_begin(&b->call, rq->js, take_message, b);
 		b->missing.seq = 0;

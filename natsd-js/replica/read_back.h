@@ -3,7 +3,7 @@
  *
  * nats-server tells other servers of no damage, and treats a lost message as a removed one.  So a
  * message that it does not return stops the check, until this copy has removed that message too or
- * the stream's limits must have.
+ * the stream's limits must have.  Damage stays hidden while that server has the block in its cache.
  */
 #ifndef NATSD_JS_REPLICA_READ_BACK_H
 #define NATSD_JS_REPLICA_READ_BACK_H

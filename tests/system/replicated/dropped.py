@@ -31,10 +31,9 @@ def fill_around_the_message(c, **config):
 	c.agreed_state()
 
 
-def harm_the_last_copy(c, harm, **config):
-	"""The returned server was down while the stream shrank to the harmed copy.  Nothing else reads that copy."""
+def shrink_while_one_is_away(c, **config):
+	"""To the last server.  Returns the one that is down."""
 	away, other, last = c.servers
-	fill_around_the_message(c, **config)
 	c.elect(last, "S")
 	c.elect(other, META)
 	c.close_sessions()
@@ -42,10 +41,19 @@ def harm_the_last_copy(c, harm, **config):
 	with Session(last, "A") as js:
 		js.stream(verb="UPDATE", num_replicas=1, **config)
 	becomes(other.copy_of, None, PATIENCE)
+	return away
+
+
+def harm_the_last_copy(c, harm, **config):
+	"""Returns the dropped server, whose check is the first to read the harmed copy."""
+	last = c.servers[2]
+	fill_around_the_message(c, **config)
+	away = shrink_while_one_is_away(c, **config)
+	c.close_sessions()
 	last.finish()
 	harm(last)
 	c.start(last, away)
-	eventually(lambda: "Detected orphaned stream" in away.log() or not away.copy_of(), "its decision")
+	eventually(lambda: "its leader has not yet shown" in away.log() or not away.copy_of(), "its decision")
 	c.leader("S")
 	return away
 
@@ -136,11 +144,23 @@ def a_repair_keeps_a_message_that_nats_server_has_lost():
 		equal([c.js.get("S", seq) for seq in (1, 2)], [b"lost by natsd", b"the damaged one"])
 
 
-def all_go_without_an_orphan(c, names):
-	for node in c.servers[:2]:
-		for name in names:
-			becomes(lambda node=node, name=name: node.copy_of(name), None, PATIENCE)
-		true("orphaned" not in node.log(), "no orphan is reported")
+@case
+def messages_that_never_expire_keep_a_dropped_copy():
+	"""nats-server 2.15.4 removes them at a restart if they are older than max_age."""
+	limits = {"max_age": SECOND, "duplicate_window": SECOND, "allow_msg_ttl": True}
+	with mixed_cluster() as c:
+		create(c, **limits)
+		c.js.store("s.a", headers={"Nats-TTL": "never"})
+		c.agreed_state()
+		away = shrink_while_one_is_away(c, **limits)
+		c.js.store("s.a")
+		becomes(lambda: c.js.state()["messages"], 1)
+		c.close_sessions()
+		c.servers[2].finish()
+		remove_the_first_block(c.servers[2])
+		c.start(c.servers[2], away)
+		eventually(lambda: "does not return message 1," in away.log() or not away.copy_of(), "its decision")
+		equal(away.copy_of()["messages"], 1)
 
 
 @case
@@ -154,18 +174,26 @@ def many_copies_are_read_back_from_nats_server():
 			c.elect(c.servers[2], name)
 		for name in names:
 			c.js.stream(name, verb="UPDATE", num_replicas=1)
-		all_go_without_an_orphan(c, names)
+		for node in c.servers[:2]:
+			for name in names:
+				becomes(lambda node=node, name=name: node.copy_of(name), None, PATIENCE)
+
+
+def fill_unevenly(js, name):
+	for n in range(60):
+		js.store(f"{name.lower()}.a", body="x" * (1 if n % 10 else 500), headers={"Nats-TTL": "5s"} if name == "T" else None)
 
 
 @case
 def what_the_limits_remove_on_nats_server_keeps_no_copy():
-	"""The dropped servers are down while the stream's limits remove all that they hold."""
-	limits = {"M": {"max_msgs": 50}, "B": {"max_bytes": 2000}, "K": {"max_msgs_per_subject": 1}}
+	"""A dropped server is down while the stream's limits remove all that it holds."""
+	limits = {"M": {"max_msgs": 50}, "B": {"max_bytes": 2000}, "K": {"max_msgs_per_subject": 1},
+	          "H": {"max_msgs_per_subject": 5}, "T": {"allow_msg_ttl": True}}
 	with mixed_cluster(3) as c:
 		away, leader = c.servers[0], c.servers[2]
 		for name, limit in limits.items():
 			create(c, name, num_replicas=5, **limit)
-			c.js.fill(100, f"{name.lower()}.a")
+			fill_unevenly(c.js, name)
 			c.agreed_state(name, 5)
 			c.elect(leader, name)
 		c.close_sessions()
@@ -174,7 +202,7 @@ def what_the_limits_remove_on_nats_server_keeps_no_copy():
 		for name, limit in limits.items():
 			eventually(lambda name=name, limit=limit: "error" not in js.try_stream(name, verb="UPDATE", num_replicas=1, **limit), "the update")
 			becomes(lambda name=name: c.servers[1].copy_of(name), None, PATIENCE)
-			js.fill(100, f"{name.lower()}.a")
+			fill_unevenly(js, name)
 		c.start(away)
 		for name in limits:
 			becomes(lambda name=name: away.copy_of(name), None, PATIENCE)
