@@ -401,7 +401,7 @@ discard_offline(struct asset *a, struct js_stream *s)
 	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
 	/* Clear the decision to discard the copy, in case the deletion fails. */
 	replica_sync(s->replica, SYNC_FAILED);
-	return (delete_copy(s, "its leader has read all that replaces it", &why) == 0 ? RESULT_AGAIN : fail(a, &why));
+	return (delete_copy(s, "it is unreadable, and is fetched again from its leader", &why) == 0 ? RESULT_AGAIN : fail(a, &why));
 }
 
 static enum result

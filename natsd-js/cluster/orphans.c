@@ -58,9 +58,9 @@ orphans_suspect(struct replica *r)
 static void
 declare_orphan(struct replica *r)
 {
-	log_warn("Detected orphaned " REPLICA_FMT ": the cluster does not assign it to this server, and no "
-	    "server knows of its deletion or move. Its data is kept; see docs/replication.md, Orphans",
-	    REPLICA_ARG(r));
+	log_warn("Detected orphaned " REPLICA_FMT ": %s. Its data is kept; see docs/replication.md, Orphans", REPLICA_ARG(r),
+	    tombstones_show_move(r) ? "it has left this server, but its leader has not yet shown that it has all of this copy's messages" :
+	    "the cluster does not assign it to this server, and no server knows of its deletion or move");
 	replica_set_tenure(r, TENURE_ORPHAN);
 }
 

@@ -200,6 +200,12 @@ tombstones_deletion_reason(const struct replica *r)
 	return (NULL);
 }
 
+bool
+tombstones_show_move(const struct replica *r)
+{
+	return (may_have_departed(r) && holds(r->cluster, departure_of(r->name, r->created, r->cluster->self)));
+}
+
 /* ---- asking the other servers ---- */
 
 void

@@ -50,6 +50,8 @@ void tombstones_record_arrivals(const struct asset *stream, const struct assignm
  * log; NULL if this server has no evidence.
  * tombstones_ask - asks the other servers for such evidence.  A reply has the copy judged again. */
 const char *tombstones_deletion_reason(const struct replica *);
+/* tombstones_show_move - whether it is recorded that this server has left the group of this copy. */
+bool tombstones_show_move(const struct replica *);
 void tombstones_ask(struct replica *);
 
 #endif
