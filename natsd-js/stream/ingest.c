@@ -10,8 +10,8 @@
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/stream/hold.h"
 
-void
-publish_nak(struct request *rq, const struct api_failure *why)
+static void
+send_nak(struct request *rq, const struct api_failure *why)
 {
 	struct buf *body = &rq->lane->scratch;
 	struct str headers = STR_NONE;
@@ -31,6 +31,14 @@ publish_nak(struct request *rq, const struct api_failure *why)
 	json_object_end(&j);
 	must(json_end(&j));
 	request_reply(rq, headers, buf_str(body));
+}
+
+void
+publish_nak(struct request *rq, const struct api_failure *why)
+{
+	/* The message may also have reached a newer leader, which stores it. */
+	rq->stream->log->confirm_read(rq->stream);
+	send_nak(rq, why);
 }
 
 static void
@@ -78,9 +86,6 @@ take_single(struct request *rq, struct publish *p)
 	if (request_defer(rq, r = publish_now(p)))
 		return;
 	if (r != RESULT_OK) {
-		/* The message may also have reached a newer leader, which stores it. */
-		if (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE || p->why.error == API_STREAM_WRONG_LAST_MSG_ID)
-			p->stream->log->confirm_read(p->stream);
 		publish_nak(rq, &p->why);
 		return;
 	}
@@ -162,5 +167,5 @@ route(struct request *rq)
 	rq->kind = may_commit ? REQUEST_INGEST : REQUEST_INGEST | REQUEST_LOCAL;
 }
 
-const struct endpoint_ops publish_endpoint = { .route = route, .take = take, .refuse = publish_nak,
+const struct endpoint_ops publish_endpoint = { .route = route, .take = take, .refuse = send_nak,
 	.dry_run = dry_run };

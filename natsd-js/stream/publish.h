@@ -89,6 +89,7 @@ struct pub_ack {
 	uint64_t count;	     /* of the batch */
 };
 void publish_ack(const struct request *, const struct pub_ack *);
+/* publish_nak - a replicated stream sends the refusal once a majority has confirmed its leader. */
 void publish_nak(struct request *, const struct api_failure *);
 
 /* message_last_used - the id and time that go with the stream's last sequence (message.c).  They are

@@ -193,10 +193,12 @@ def an_isolated_leader_neither_reads_nor_refuses(c):
 		return [(m.subject, m.text) for m in replies.queue if not m.status and '"err_code":10008' not in m.text]
 
 	streams, leader, follower = ("GET", "REFUSE", "STORE"), *c.servers[:2]
-	assets = (*streams, "GET.C")
+	assets = (*streams, "FULL", "GET.C")
 	for name in streams:
 		c.js.stream(name, num_replicas=5)
 		c.js.store(name.lower() + ".a", body="old")
+	c.js.stream("FULL", num_replicas=5, max_msgs=1, discard="new")
+	c.js.store("full.a")
 	c.js.consumer(stream="GET")
 	for asset in assets:
 		c.hosts(asset, 5)
@@ -206,6 +208,7 @@ def an_isolated_leader_neither_reads_nor_refuses(c):
 	c.split([leader])
 	js.post("$JS.API.STREAM.MSG.GET.GET", {"last_by_subj": "get.a"}, reply="reply.get")
 	js.post("refuse.a", "", {"Nats-Expected-Last-Subject-Sequence": 2}, "reply.refusal")
+	js.post("full.a", "", reply="reply.limit")
 	js.post("store.a", "lost", reply="reply.ack")
 	js.post("$JS.API.CONSUMER.MSG.NEXT.GET.C", {"batch": 1}, reply="reply.delivery")
 	for asset in assets:
