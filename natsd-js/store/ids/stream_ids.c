@@ -458,6 +458,7 @@ cut_log(struct stream *s, struct ids_job *j)
 	int result;
 
 	j->bytes = BUF_INIT((size_t)1 << 30);
+	j->renews = ids->renew;
 	files_drop(ids);
 	cut_unlink(ids, j);
 	ids->is_writing = ids->alone = false;
@@ -580,7 +581,8 @@ stream_ids_landed(struct stream *s, const struct ids_job *j, bool failed)
 	}
 	if (!j->wanted)
 		return;
-	ids->renew = ids->sheds = false;
+	if (j->renews)
+		ids->renew = ids->sheds = false;
 	if (ids->alone)
 		ids->file_count = 0;
 	if (j->is_new && ids->file_count < IDS_FILES)

@@ -31,6 +31,7 @@ struct ids_erasure {
 
 struct ids_job { /* what a checkpoint writes to one stream's log of message ids */
 	bool wanted, is_new;
+	bool renews; /* the log's move to a new file was asked for before this checkpoint began */
 	struct buf bytes; /* to be written to file `number` at offset `at` */
 	uint32_t number;
 	uint64_t at;
