@@ -270,7 +270,7 @@ static void
 restart_with_slow_fetch(struct server *s, const struct server *leader)
 {
 	server_kill(s);
-	delay_route(leader, s, 300 * MS);
+	delay_route(leader, s, 400 * MS);
 	start(s);
 	await_log(text_of("%s Catchup", s->label));
 	fiber_sleep(2 * SECONDS); /* its log is whole by then */
