@@ -37,7 +37,8 @@ void
 publish_nak(struct request *rq, const struct api_failure *why)
 {
 	/* The message may also have reached a newer leader, which stores it. */
-	rq->stream->log->confirm_read(rq->stream);
+	if (rq->msg.reply.n > 0)
+		rq->stream->log->confirm_read(rq->stream);
 	send_nak(rq, why);
 }
 

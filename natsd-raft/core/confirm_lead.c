@@ -32,8 +32,9 @@ raft_read(struct raft *g, uint64_t token)
 	if (g->role != RAFT_LEADER)
 		return;
 	r.round = new_round(g);
-	/* If the list is full, the read gets no answer and its requester times out. */
-	(void)buf_add(&g->lead.reads, &r, sizeof(r));
+	/* If the list is full, this read replaces the newest one, for which its result also holds. */
+	if (buf_add(&g->lead.reads, &r, sizeof(r)) != 0 && g->lead.reads.len > 0)
+		memcpy(g->lead.reads.data + g->lead.reads.len - sizeof(r), &r, sizeof(r));
 }
 
 void

@@ -470,7 +470,8 @@ uint64_t raft_last_accepted(const struct raft *);
 void raft_forward(struct raft *, struct str proposal); /* sends the proposal to the leader */
 
 /* raft_read - starts a linearizable read (Raft's ReadIndex), whose result is the log index that
- * must be applied before reading.  No result comes unless a quorum confirms that we lead.
+ * must be applied before reading.  No result comes unless a quorum confirms that we lead.  A result
+ * also stands for all earlier reads, some of which get none of their own if very many are pending.
  * raft_forget_reads cancels the pending reads. */
 void raft_read(struct raft *, uint64_t token);
 void raft_forget_reads(struct raft *);

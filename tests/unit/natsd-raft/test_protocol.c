@@ -17,7 +17,7 @@
 #define INBOX "$NRG.R.abcdefgh"
 
 static struct raft *group;
-static uint64_t position;
+static uint64_t position, last_read;
 static struct {
 	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX], payload[256];
 	size_t size;
@@ -51,6 +51,15 @@ on_changed(void *ctx, struct raft *g)
 {
 	(void)ctx;
 	(void)g;
+}
+
+static void
+on_read(void *ctx, struct raft *g, uint64_t token, uint64_t index)
+{
+	(void)ctx;
+	(void)g;
+	(void)index;
+	last_read = token;
 }
 
 static void
@@ -90,7 +99,7 @@ all_members(void)
 static void
 setup(void)
 {
-	static const struct raft_env env = { on_send, on_write, on_changed, NULL, NULL, NULL };
+	static const struct raft_env env = { on_send, on_write, on_changed, on_read, NULL, NULL };
 	struct wire_members members = all_members();
 
 	group = raft_new(raft_host_new(&env, NULL, STR("n1"), 1, 1000), STR("G"), NULL);
@@ -441,6 +450,24 @@ START_TEST(a_vouched_leader_is_not_given_up)
 }
 END_TEST
 
+START_TEST(the_last_of_very_many_reads_is_answered)
+{
+	struct wire_members alone = { .size = 1, .count = 1, .ids = { peer_of_text(STR(N1)) } };
+	struct raft *g = raft_new(group->host, STR("H"), NULL);
+
+	raft_create(g, &alone, false);
+	raft_start(g, (struct raft_mode){ .open = false });
+	raft_campaign(g);
+	pass(0);
+	for (uint64_t token = 1; token <= 400000; token++)
+		raft_read(g, token);
+	pass(0);
+	ck_assert_uint_eq(last_read, 400000);
+	raft_free(g);
+	sent_seen = sent_count;
+}
+END_TEST
+
 UNIT_MAIN("protocol",
 	tcase_add_checked_fixture(tc, setup, teardown);
 	tcase_add_test(tc, election_heartbeats_and_transfer);
@@ -462,4 +489,5 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, another_entry_of_the_same_term_is_not_confirmed);
 	tcase_add_test(tc, a_leader_whose_log_ends_below_the_commit_is_not_followed);
 	tcase_add_test(tc, a_vouched_leader_is_not_given_up);
+	tcase_add_test(tc, the_last_of_very_many_reads_is_answered);
 )
