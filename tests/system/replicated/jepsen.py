@@ -190,25 +190,28 @@ def an_isolated_leader_neither_reads_nor_refuses(c):
 		js.flush()
 		while js.has_message(0):
 			js.receive()
-		return [(m.subject, m.text) for m in replies.queue if not m.status and '"err_code":10008' not in m.text]
+		harmless = '"err_code":10008', '"type":"ack","seq":0,'  # no leader; the flow control of a new batch
+		return [(m.subject, m.text) for m in replies.queue if not m.status and not any(text in m.text for text in harmless)]
 
 	streams, leader, follower = ("GET", "REFUSE", "STORE"), *c.servers[:2]
-	assets = (*streams, "FULL", "GET.C")
+	assets = (*streams, "FULL", "FAST", "GET.C")
 	for name in streams:
 		c.js.stream(name, num_replicas=5)
 		c.js.store(name.lower() + ".a", body="old")
-	c.js.stream("FULL", num_replicas=5, max_msgs=1, discard="new")
-	c.js.store("full.a")
+	for name in "FULL", "FAST":
+		c.js.stream(name, num_replicas=5, max_msgs=1, discard="new", allow_batched=True)
+		c.js.store(name.lower() + ".a")
 	c.js.consumer(stream="GET")
 	for asset in assets:
 		c.hosts(asset, 5)
 	c.elect(leader, *assets)
 	js, other = c.connect(leader), c.connect(follower)
-	replies = js.listen("reply.*")
+	replies = js.listen("reply.>")
 	c.split([leader])
 	js.post("$JS.API.STREAM.MSG.GET.GET", {"last_by_subj": "get.a"}, reply="reply.get")
 	js.post("refuse.a", "", {"Nats-Expected-Last-Subject-Sequence": 2}, "reply.refusal")
 	js.post("full.a", "", reply="reply.limit")
+	js.post("fast.a", "", reply="reply.batch.10.ok.1.0.$FI")
 	js.post("store.a", "lost", reply="reply.ack")
 	js.post("$JS.API.CONSUMER.MSG.NEXT.GET.C", {"batch": 1}, reply="reply.delivery")
 	for asset in assets:
