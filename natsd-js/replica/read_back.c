@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/num.h"
 #include "common/json/pick.h"
 #include "common/subject/subject.h"
 #include "natsd-js/replica/replica.h"
@@ -20,13 +21,19 @@
 #define SILENCE_NS (5 * NS_PER_S) /* a request without a reply for so long is sent again later */
 #define NO_MESSAGE_FOUND 10037
 
+/* The requests about one message.  The last two follow only if the leader returns a newer message in
+ * its place, and show whether max_msgs_per_subject has removed it. */
+enum question {
+	ASK_MESSAGE, /* this message, or with that limit the next one on its subject */
+	ASK_OLDEST,  /* the oldest message on its subject, which must be newer */
+	ASK_COUNT,   /* the number of messages on its subject, which must be at the limit */
+};
+
 struct own_message {
-	uint64_t seq;
-	int64_t time, expires; /* as in struct store_message */
-	uint64_t asked_from;   /* the sequence in the unanswered request */
-	/* If the leader lacks this message, so many more on its subject show that they have displaced
-	 * it.  0: the stream has no such limit. */
-	uint64_t displaced_by;
+	uint64_t seq, bytes;
+	int64_t time, expires;	  /* as in struct store_message */
+	uint64_t max_per_subject; /* 0: no such limit can have removed it */
+	enum question question;	  /* the unanswered request */
 };
 
 /* The stream's limits and the leader's state, as of its last stream info.  0: no limit. */
@@ -42,7 +49,7 @@ struct read_back {
 	uint64_t next;		    /* all sequences before this one have passed the check */
 	struct own_message missing; /* the first message that the leader has not returned; seq 0: none */
 	uint64_t logged_seq;	    /* the last missing message that the log has named */
-	uint64_t largest;	    /* the bytes of the largest message so far */
+	uint64_t bytes_below_first; /* of this copy's last message before the leader's first; 0: unknown */
 
 	struct call call; /* open while this copy counts towards COPIES_MAX */
 	struct timer silence;
@@ -87,13 +94,26 @@ has_expired(const struct own_message *own, uint64_t max_age, int64_t wall)
 	    (max_age > 0 && own->time < wall && (uint64_t)wall - (uint64_t)own->time >= max_age));
 }
 
-/* Whether a leader that has lost nothing would have removed this message as well.  A stream at its
- * max_bytes has less room left than the size of the last message that it removed. */
+static enum result
+measure_below_first(struct read_back *b)
+{
+	uint64_t seq = b->limits.first_seq > 0 ? MIN(b->limits.first_seq - 1, b->goal.last) : 0;
+	struct store_message m;
+	struct err err;
+	enum result result = seq > 0 ? STORE_TRY(stream_load(b->replica->stream->stored, seq, &m, &err)) : RESULT_NONE;
+
+	b->bytes_below_first = result == RESULT_OK ? store_message_bytes(&m) : 0;
+	return (result);
+}
+
+/* Whether a leader that has lost nothing would have removed this message as well.  max_bytes has
+ * removed a message, and all before it, if that does not fit beside those that the leader has. */
 static bool
 limits_remove(const struct read_back *b, const struct own_message *own)
 {
 	const struct leader_limits *l = &b->limits;
-	bool is_full = (l->max_msgs > 0 && l->messages >= l->max_msgs) || (l->max_bytes > 0 && l->bytes + b->largest > l->max_bytes);
+	bool is_full = (l->max_msgs > 0 && l->messages >= l->max_msgs) ||
+	    (l->max_bytes > 0 && l->bytes + MAX(own->bytes, b->bytes_below_first) > l->max_bytes);
 
 	return ((is_full && own->seq < l->first_seq) || has_expired(own, l->max_age, b->replica->stream->js->wall));
 }
@@ -125,11 +145,13 @@ on_silence(struct timer *t)
 	stop_reading(OWNER_OF(t, struct read_back, silence));
 }
 
+/* While the check advances, a dropped copy is no orphan, so a deletion of its stream removes it. */
 static void
-expect_reply(struct read_back *b)
+note_progress(struct read_back *b)
 {
 	struct jetstream *js = b->replica->stream->js;
 
+	b->replica->log.inquiries = 0;
 	timer_set(&js_memory_lane(js)->timers, &b->silence, js->now + SILENCE_NS);
 }
 
@@ -140,12 +162,13 @@ ask_for(struct read_back *b, const struct own_message *own, struct str message_s
 	char subject[CALL_SUBJECT_MAX];
 	struct json_out j;
 
-	(void)snprintf(subject, sizeof(subject), "$JS.API.STREAM.MSG.GET.%s", s->name.p);
+	(void)snprintf(subject, sizeof(subject), "$JS.API.STREAM.%s.%s", own->question == ASK_COUNT ? "INFO" : "MSG.GET", s->name.p);
 	call_body_begin(s->js, &j);
-	json_ku64(&j, "seq", own->asked_from);
-	if (own->displaced_by > 0)
-		json_kstr(&j, "next_by_subj", message_subject);
-	expect_reply(b);
+	if (own->question != ASK_COUNT)
+		json_ku64(&j, "seq", own->question == ASK_OLDEST ? 1 : own->seq);
+	if (own->max_per_subject > 0)
+		json_kstr(&j, own->question == ASK_COUNT ? "subjects_filter" : "next_by_subj", message_subject);
+	note_progress(b);
 	call_send_for(&b->call, s->account, str_of(subject), own->seq, call_body_end(&j));
 	b->awaited[b->awaited_count++] = *own;
 }
@@ -167,13 +190,12 @@ ask_for_batch(struct read_back *b)
 		}
 		if (result != RESULT_OK)
 			return (result);
-		own = (struct own_message){ .seq = m.seq, .time = m.time, .expires = m.expires, .asked_from = m.seq,
-			.displaced_by = subject_valid_publish(m.subject) ? b->limits.max_per_subject : 0 };
-		b->largest = MAX(b->largest, store_message_bytes(&m));
+		own = (struct own_message){ .seq = m.seq, .bytes = store_message_bytes(&m), .time = m.time, .expires = m.expires,
+			.max_per_subject = subject_valid_publish(m.subject) ? b->limits.max_per_subject : 0 };
 		if (!limits_remove(b, &own))
 			ask_for(b, &own, m.subject);
 		b->after_batch = m.seq + 1;
-		bytes += store_message_bytes(&m);
+		bytes += own.bytes;
 		steps_take(1);
 	}
 	return (RESULT_OK);
@@ -185,7 +207,7 @@ read_on(struct read_back *b, struct request *rq)
 {
 	enum result result = b->missing.seq == 0 ? RESULT_OK : RESULT_ERROR;
 
-	expect_reply(b);
+	note_progress(b);
 	while (result == RESULT_OK && b->awaited_count == 0) {
 		b->next = b->after_batch;
 		if ((result = ask_for_batch(b)) == RESULT_OK && steps_spent())
@@ -201,19 +223,40 @@ read_on(struct read_back *b, struct request *rq)
 
 /* ---- replies ---- */
 
-/* Takes the leader's reply about `own`: that message, a newer one on its subject, or none. */
-static void
-judge_reply(struct read_back *b, struct own_message own, struct json_value message)
+/* The number of messages in a stream info that was asked for one subject. */
+static uint64_t
+count_on_subject(struct json_value info)
 {
+	struct json_value subject, count;
+	size_t at = 0;
+	uint64_t n;
+
+	return (pick_next_member(pick_path(info, "state.subjects"), &at, &subject, &count) &&
+	    num_parse_u64(count.text, 0, UINT64_MAX, &n) == 0 ? n : 0);
+}
+
+/* Whether the reply shows that the leader has `own`, or that newer messages have displaced it. */
+static bool
+accounts_for(struct json_value reply, const struct own_message *own)
+{
+	struct json_value message = pick(reply, "message");
 	uint64_t seq = pick_u64(message, "seq");
-	bool is_newer = own.displaced_by > 0 && seq > own.seq && seq >= own.asked_from;
+
+	if (own->question == ASK_COUNT)
+		return (count_on_subject(reply) >= own->max_per_subject);
+	return (seq == own->seq ? pick_time(message, "time") == own->time : seq > own->seq && own->max_per_subject == 1);
+}
+
+static void
+judge_reply(struct read_back *b, struct own_message own, struct json_value reply)
+{
+	struct json_value message = pick(reply, "message");
 	struct arena memory = ARENA_INIT;
 
-	if (seq == own.seq ? pick_time(message, "time") == own.time : is_newer && own.displaced_by == 1)
+	if (accounts_for(reply, &own))
 		return;
-	if (is_newer) {
-		own.displaced_by--;
-		own.asked_from = seq + 1;
+	if (own.question != ASK_COUNT && own.max_per_subject > 0 && pick_u64(message, "seq") > own.seq) {
+		own.question = own.question == ASK_MESSAGE ? ASK_OLDEST : ASK_COUNT;
 		ask_for(b, &own, pick_str(message, "subject", &memory));
 		arena_free(&memory);
 	} else if (b->missing.seq == 0 || own.seq < b->missing.seq) {
@@ -224,17 +267,18 @@ judge_reply(struct read_back *b, struct own_message own, struct json_value messa
 static void
 take_message(struct request *rq, void *read_back)
 {
-	struct json_value reply = pick_document(rq->msg.payload), message = pick(reply, "message");
+	struct json_value reply = pick_document(rq->msg.payload);
 	struct read_back *b = read_back;
 
-	if (message.kind != JSON_OBJECT && pick_u64(pick(reply, "error"), "err_code") != NO_MESSAGE_FOUND)
+	if (pick(reply, "message").kind != JSON_OBJECT && pick(reply, "state").kind != JSON_OBJECT &&
+	    pick_u64(pick(reply, "error"), "err_code") != NO_MESSAGE_FOUND)
 		return;
 	for (unsigned i = 0; i < b->awaited_count; i++)
 		if (b->awaited[i].seq == call_part(rq)) {
 			struct own_message own = b->awaited[i];
 
 			b->awaited[i] = b->awaited[--b->awaited_count];
-			judge_reply(b, own, message);
+			judge_reply(b, own, reply);
 			break;
 		}
 	if (b->awaited_count == 0)
@@ -250,6 +294,8 @@ read_back_for(struct replica *r, struct read_back_goal goal)
 
 	if (b == NULL || b->goal.leader != goal.leader || b->goal.first != goal.first || b->goal.ask_info != goal.ask_info) {
 		read_back_free(r);
+		log_info("JetStream " REPLICA_FMT " reads its messages back from " STR_FMT " before it gives them up", REPLICA_ARG(r),
+		    STR_ARG(node_of(r->cluster, goal.leader)->name));
 		b = r->log.read_back = must_alloc(sizeof(*b));
 		*b = (struct read_back){ .replica = r, .next = goal.first, .silence.fire = on_silence };
 	}
@@ -275,6 +321,8 @@ read_back_continue(struct replica *r, struct read_back_goal goal, struct request
 	struct read_back *b = read_back_for(r, goal);
 
 	b->limits = limits_of(info);
+	if (request_yield(rq, measure_below_first(b)))
+		return (false);
 	if (call_is_open(&b->call)) {
 		if (b->awaited_count == 0)
 			read_on(b, rq);
@@ -282,7 +330,9 @@ read_back_continue(struct replica *r, struct read_back_goal goal, struct request
 		log_missing(b);
 	} else if (b->next > goal.last) {
 		return (true);
-	} else if (r->cluster->read_backs < COPIES_MAX) {
+	} else if (r->cluster->read_backs == COPIES_MAX) {
+		r->log.inquiries = 0; /* a dropped copy that waits for its turn is no orphan either */
+	} else {
 		r->cluster->read_backs++;
 		call_begin(&b->call, rq->js, take_message, b);
 		b->missing.seq = 0;

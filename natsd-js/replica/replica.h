@@ -157,7 +157,7 @@ struct stream_log {
 	 * had_lost_meta_log: its stored record says that the meta log that assigned it was lost. */
 	bool was_loaded, had_lost_meta_log;
 	/* How often the other servers were asked whether the stream was deleted, while the meta log
-	 * was current and no leading natsd was reading its messages for this copy (successor.c). */
+	 * was current and the check of the leader's messages (successor.c) did not advance. */
 	unsigned inquiries;
 	int64_t inquire_at; /* the earliest time at which they are asked again */
 	/* Cursor over the consumers of an unassigned stream while orphans_release removes their

@@ -91,9 +91,47 @@ def damage_on_nats_server_keeps_a_dropped_copy():
 @case
 def a_block_that_nats_server_has_lost_keeps_a_dropped_copy():
 	with mixed_cluster() as c:
-		away = harm_the_last_copy(c, remove_the_first_block, max_msgs=10 * MESSAGES, max_age=3600 * SECOND)
+		away = harm_the_last_copy(c, remove_the_first_block, max_msgs=10 * MESSAGES, max_msgs_per_subject=10 * MESSAGES,
+		                          max_age=3600 * SECOND)
 		away.wait_log("does not return message 1,", timeout=PATIENCE)
 		keeps_its_copy(away)
+
+
+@case
+def a_large_message_does_not_make_a_stream_look_full():
+	with mixed_cluster() as c:
+		create(c, max_bytes=120000)
+		c.js.fill(10)
+		c.js.store("s.a", body="x" * 70000)  # in the second block
+		c.agreed_state()
+		away = shrink_while_one_is_away(c, max_bytes=120000)
+		c.close_sessions()
+		c.servers[2].finish()
+		remove_the_first_block(c.servers[2])
+		c.start(c.servers[2], away)
+		eventually(lambda: "does not return message 1," in away.log() or not away.copy_of(), "its decision")
+		equal(away.copy_of()["messages"], 11)
+
+
+@case
+def a_subject_at_its_limit_does_not_hide_a_loss_in_its_middle():
+	count = 60
+	with mixed_cluster() as c:
+		last = c.servers[2]
+		create(c, max_msgs_per_subject=count)
+		c.js.fill(count, size=200000)  # three blocks
+		c.agreed_state()
+		away = shrink_while_one_is_away(c, max_msgs_per_subject=count)
+		c.close_sessions()
+		last.finish()
+		next(last.data.glob("**/streams/S/msgs/2.blk")).unlink()
+		c.start(last)
+		c.leader("S")
+		c.js.fill(count - c.js.state()["messages"])
+		equal([c.js.state()[key] for key in ("first_seq", "messages")], [1, count])
+		c.start(away)
+		eventually(lambda: "does not return message" in away.log() or not away.copy_of(), "its decision")
+		equal(away.copy_of()["messages"], count)
 
 
 @case
@@ -179,14 +217,42 @@ def many_copies_are_read_back_from_nats_server():
 				becomes(lambda node=node, name=name: node.copy_of(name), None, PATIENCE)
 
 
-def fill_unevenly(js, name):
-	for n in range(60):
+@case
+def a_long_check_makes_no_orphan():
+	"""An orphan would survive the deletion of its stream."""
+	with mixed_cluster() as c:
+		create(c)
+		c.js.fill(150000)
+		c.agreed_state()
+		c.elect(c.servers[2], "S")
+		c.js.stream(verb="UPDATE", num_replicas=1)
+		for node in c.servers[:2]:
+			becomes(node.copy_of, None, 4 * PATIENCE)
+			true("reads its messages back" in node.log() and "Detected orphaned" not in node.log(), "the log names a check, and no orphan")
+
+
+@case
+def a_long_history_is_checked_in_linear_time():
+	with mixed_cluster() as c:
+		create(c, max_msgs_per_subject=MESSAGES)
+		c.js.fill(MESSAGES)
+		c.agreed_state()
+		away = shrink_while_one_is_away(c, max_msgs_per_subject=MESSAGES)
+		c.js.fill(MESSAGES)
+		c.start(away)
+		away.wait_log("deletes its copy", timeout=PATIENCE)
+
+
+def fill_unevenly(js, name, count=60):
+	for n in range(count):
 		js.store(f"{name.lower()}.a", body="x" * (1 if n % 10 else 500), headers={"Nats-TTL": "5s"} if name == "T" else None)
 
 
 @case
 def what_the_limits_remove_on_nats_server_keeps_no_copy():
-	"""A dropped server is down while the stream's limits remove all that it holds."""
+	"""A dropped server is down while the stream's limits remove what it holds.
+
+	For max_bytes that is only a part, since a copy that lacks the last removed message cannot know that it did not fit."""
 	limits = {"M": {"max_msgs": 50}, "B": {"max_bytes": 2000}, "K": {"max_msgs_per_subject": 1},
 	          "H": {"max_msgs_per_subject": 5}, "T": {"allow_msg_ttl": True}}
 	with mixed_cluster(3) as c:
@@ -202,7 +268,7 @@ def what_the_limits_remove_on_nats_server_keeps_no_copy():
 		for name, limit in limits.items():
 			eventually(lambda name=name, limit=limit: "error" not in js.try_stream(name, verb="UPDATE", num_replicas=1, **limit), "the update")
 			becomes(lambda name=name: c.servers[1].copy_of(name), None, PATIENCE)
-			fill_unevenly(js, name)
+			fill_unevenly(js, name, 1 if name == "B" else 60)
 		c.start(away)
 		for name in limits:
 			becomes(lambda name=name: away.copy_of(name), None, PATIENCE)
