@@ -40,6 +40,7 @@ struct own_message {
 struct leader_limits {
 	uint64_t first_seq, messages, bytes;
 	uint64_t max_msgs, max_bytes, max_age, max_per_subject;
+	bool removes_in_order; /* only a client's request removes a message before an older one */
 };
 
 struct read_back {
@@ -82,6 +83,8 @@ limits_of(struct json_value info)
 	return ((struct leader_limits){ .first_seq = pick_u64(state, "first_seq"), .messages = pick_u64(state, "messages"),
 	    .bytes = pick_u64(state, "bytes"), .max_msgs = discards_old ? pick_u64(config, "max_msgs") : 0,
 	    .max_bytes = discards_old ? pick_u64(config, "max_bytes") : 0, .max_age = pick_u64(config, "max_age"),
+	    .removes_in_order = str_eq(pick(config, "retention").text, STR("\"limits\"")) && !pick_bool(config, "allow_msg_ttl") &&
+	    !pick_bool(config, "allow_rollup_hdrs") && pick_u64(config, "max_msgs_per_subject") == 0,
 	    .max_per_subject = pick_bool(config, "discard_new_per_subject") ? 0 : pick_u64(config, "max_msgs_per_subject") });
 }
 
@@ -97,7 +100,7 @@ has_expired(const struct own_message *own, uint64_t max_age, int64_t wall)
 static enum result
 measure_below_first(struct read_back *b)
 {
-	uint64_t seq = b->limits.first_seq > 0 ? MIN(b->limits.first_seq - 1, b->goal.last) : 0;
+	uint64_t seq = b->limits.removes_in_order && b->limits.first_seq > 0 ? MIN(b->limits.first_seq - 1, b->goal.last) : 0;
 	struct store_message m;
 	struct err err;
 	enum result result = seq > 0 ? STORE_TRY(stream_load(b->replica->stream->stored, seq, &m, &err)) : RESULT_NONE;
@@ -107,7 +110,8 @@ measure_below_first(struct read_back *b)
 }
 
 /* Whether a leader that has lost nothing would have removed this message as well.  max_bytes has
- * removed a message, and all before it, if that does not fit beside those that the leader has. */
+ * removed a message that does not fit beside those that the leader has.  It has then removed all
+ * older ones too, unless a client had deleted that very message, which this copy cannot know. */
 static bool
 limits_remove(const struct read_back *b, const struct own_message *own)
 {
@@ -145,13 +149,11 @@ on_silence(struct timer *t)
 	stop_reading(OWNER_OF(t, struct read_back, silence));
 }
 
-/* While the check advances, a dropped copy is no orphan, so a deletion of its stream removes it. */
 static void
-note_progress(struct read_back *b)
+expect_reply(struct read_back *b)
 {
 	struct jetstream *js = b->replica->stream->js;
 
-	b->replica->log.inquiries = 0;
 	timer_set(&js_memory_lane(js)->timers, &b->silence, js->now + SILENCE_NS);
 }
 
@@ -168,7 +170,7 @@ ask_for(struct read_back *b, const struct own_message *own, struct str message_s
 		json_ku64(&j, "seq", own->question == ASK_OLDEST ? 1 : own->seq);
 	if (own->max_per_subject > 0)
 		json_kstr(&j, own->question == ASK_COUNT ? "subjects_filter" : "next_by_subj", message_subject);
-	note_progress(b);
+	expect_reply(b);
 	call_send_for(&b->call, s->account, str_of(subject), own->seq, call_body_end(&j));
 	b->awaited[b->awaited_count++] = *own;
 }
@@ -195,6 +197,7 @@ ask_for_batch(struct read_back *b)
 		if (!limits_remove(b, &own))
 			ask_for(b, &own, m.subject);
 		b->after_batch = m.seq + 1;
+		b->replica->log.inquiries = 0; /* a dropped copy whose check advances is no orphan */
 		bytes += own.bytes;
 		steps_take(1);
 	}
@@ -207,7 +210,7 @@ read_on(struct read_back *b, struct request *rq)
 {
 	enum result result = b->missing.seq == 0 ? RESULT_OK : RESULT_ERROR;
 
-	note_progress(b);
+	expect_reply(b);
 	while (result == RESULT_OK && b->awaited_count == 0) {
 		b->next = b->after_batch;
 		if ((result = ask_for_batch(b)) == RESULT_OK && steps_spent())
