@@ -76,7 +76,7 @@ void
 jetstream_check_signals(const struct jetstream *js)
 {
 	/* The reader thread signals when its call returns.  Until then a repeated read may find its bytes in the page cache. */
-	unsigned coming = bounded_reads_are_stuck() ? WAIT_READ : js->events & WAIT_READ;
+	unsigned coming = bounded_reads_are_stuck() || js->disk_retry.place != 0 ? WAIT_READ : js->events & WAIT_READ;
 	struct lane *l;
 
 	for (unsigned i = 0; i < STORAGES; i++)

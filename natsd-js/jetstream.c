@@ -353,6 +353,17 @@ wake_waiters(struct jetstream *js, struct lane **lanes, unsigned events)
 		lane_wake(*lanes, events, js->now);
 }
 
+/* A lock that another thread holds is released without a signal, perhaps within the same turn. */
+static void
+retry_after_failed_lock(struct jetstream *js)
+{
+	int64_t failed_at = bounded_lock_failed_at();
+
+	if (failed_at != js->lock_failed_at || bounded_reads_are_stuck())
+		disk_retry_soon(js);
+	js->lock_failed_at = failed_at;
+}
+
 /* Each phase has a slice of its own, so that none starves another. */
 int
 jetstream_turn(struct jetstream *js)
@@ -377,10 +388,9 @@ jetstream_turn(struct jetstream *js)
 		fire_timers(js, *l, lane_fire_timers);
 		fire_timers(js, *l, lane_fire_background);
 	}
+	retry_after_failed_lock(js);
 	if (KILLPOINT_BUILD)
 		jetstream_check_signals(js);
-	if (bounded_reads_are_stuck()) /* a lock that another thread holds is released without a signal */
-		disk_retry_soon(js);
 	for (l = lanes; *l != NULL; l++) {
 		lane_commit(*l, js->now);
 		events |= lane_events(*l);

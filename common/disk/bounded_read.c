@@ -359,6 +359,12 @@ bounded_reads_notify(void (*notify)(void *), void *arg)
 	pthread_mutex_unlock(&reader.lock);
 }
 
+int64_t
+bounded_lock_failed_at(void)
+{
+	return (stuck_lock_ns);
+}
+
 /* After `false`, closing a descriptor is ordered behind the abandoned call that used it. */
 bool
 bounded_reads_are_stuck(void)

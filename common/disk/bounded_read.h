@@ -41,6 +41,9 @@ ssize_t bounded_pread(int fd, void *, size_t n, uint64_t at);
 int bounded_openat(int dir, const char *name, int flags, mode_t);
 int bounded_lock(pthread_mutex_t *);
 
+/* bounded_lock_failed_at - the monotonic time at which bounded_lock() last timed out; 0: never. */
+int64_t bounded_lock_failed_at(void);
+
 /*
  * bounded_call - within a pair: run(arg) on the reader's thread.  `arg` must hold all that it uses, since it may
  *	outlive the caller.  0: it has run.  -1 with ETIMEDOUT: `arg` now belongs to discard(), which is called

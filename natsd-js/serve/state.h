@@ -56,6 +56,7 @@ struct jetstream {
 	_Atomic unsigned events; /* see js_signal */
 	bool purges_literally;	 /* all servers of the cluster are known to understand LITERAL_HEADER (stream/headers.h) */
 	struct timer disk_retry; /* see disk_retry_soon */
+	int64_t lock_failed_at;	 /* bounded_lock_failed_at(), as of the last turn */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 
