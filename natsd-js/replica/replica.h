@@ -153,7 +153,7 @@ struct stream_log {
 	/* This server has followed a serving leader, and has since seen no sign of lost log entries. */
 	bool has_whole_log;
 	enum tenure tenure;
-	/* was_loaded: the replica was read from the store, not created by this process.
+	/* was_loaded: the replica was read from the store, and an earlier process created its stream.
 	 * had_lost_meta_log: its stored record says that the meta log that assigned it was lost. */
 	bool was_loaded, had_lost_meta_log;
 	/* How often the other servers were asked whether the stream was deleted, while the meta log

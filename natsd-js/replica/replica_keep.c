@@ -156,7 +156,7 @@ load(void *stream, struct str consumer, struct str value)
 			r->log.revivals[i].first_seq = rd_u64(&in);
 			r->log.revivals[i].time = (int64_t)rd_u64(&in);
 		}
-		r->log.was_loaded = true;
+		r->log.was_loaded = !stream_is_new(s->stored);
 	}
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
 	if ((flags & STATE_LOGGED) && r->name[0] != '\0')

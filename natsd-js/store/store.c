@@ -48,6 +48,7 @@ stream_create(struct store *store, const struct stream_identity *c, struct strea
 	wr_str16(&out, c->account);
 	wr_str16(&out, c->name);
 	store_end(s, STORE_J_CREATE, n);
+	stream_mark_new(s);
 	store_touch_catalogue(store);
 	checkpoint_count_creation(store);
 	*stream = s;

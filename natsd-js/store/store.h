@@ -338,6 +338,7 @@ uint64_t stream_uid(const struct stream *);
 struct str stream_account(const struct stream *);
 struct str stream_name(const struct stream *);
 int64_t stream_created(const struct stream *);
+bool stream_is_new(const struct stream *); /* it was created or restored since the store was opened */
 /* stream_fenced - why it takes no messages; NULL: it does.  Its files could not be written, which
  * the next checkpoint tries again, or not be read when the store was opened: then it is offline, its
  * files are left alone, and whoever asks it for anything hears RESULT_ERROR and this reason: what it holds

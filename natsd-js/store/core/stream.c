@@ -168,6 +168,12 @@ stream_hide(struct stream *s)
 }
 
 void
+stream_mark_new(struct stream *s)
+{
+	s->is_new = true;
+}
+
+void
 stream_backdate(struct stream *s, int64_t created)
 {
 	assert(s->hidden);
@@ -239,6 +245,12 @@ void *
 stream_told_arg(const struct stream *s)
 {
 	return (s->told_arg);
+}
+
+bool
+stream_is_new(const struct stream *s)
+{
+	return (s->is_new);
 }
 
 uint64_t

@@ -43,6 +43,7 @@ struct stream {
 	enum stream_writes writes;
 	enum stream_folder folder;
 	bool hidden;	 /* it is being restored: no lookup finds it, and a restart removes it */
+	bool is_new;	 /* it was created or restored since the store was opened */
 	bool packed;	 /* its blocks are compressed, even if those of other streams are not */
 	/* The stream's real size on disk matters, because it has max_bytes.  If the store has any
 	 * compressed or encrypted files, this stream's files are then measured even with its own
@@ -208,6 +209,7 @@ void stream_go_offline(struct stream *, const struct err *err);
  * stream_show - undoes stream_hide when the restore is complete.
  */
 void stream_hide(struct stream *);
+void stream_mark_new(struct stream *); /* for stream_is_new() */
 void stream_backdate(struct stream *, int64_t created);
 void stream_show(struct stream *);
 

@@ -55,6 +55,7 @@ journal_begun(struct stream *s, struct err *err)
 	wr_str16(&out, s->account);
 	wr_str16(&out, s->name);
 	store_end(s, STORE_J_RESTORE, n);
+	stream_mark_new(s);
 	return (RESULT_OK);
 }
 
