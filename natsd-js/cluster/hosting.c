@@ -346,6 +346,14 @@ is_half_created(const struct js_stream *s, const struct assignment *as)
 	    (stream_last_seq(s->stored) == 0 || stream_last_seq(s->stored) < s->config->first_seq));
 }
 
+/* Damage that swallows removals can swallow a change of the configuration too, which the stream's
+ * log does not repeat.  A leader proposes the assigned configuration by itself. */
+static bool
+may_have_lost_config(const struct js_stream *s)
+{
+	return (s->replica->duty != DUTY_LEAD && stream_lost_removals(s->stored));
+}
+
 static enum result
 update_stream(struct asset *a, struct js_stream *s)
 {
@@ -361,7 +369,7 @@ update_stream(struct asset *a, struct js_stream *s)
 		return (fail(a, &why));
 	}
 	noted = note_orders_config(s->replica);
-	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
+	if (a->applied->unsupported == NULL && s->offline == NULL && (!noted || may_have_lost_config(s)) &&
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	result = follow(s->replica, a);

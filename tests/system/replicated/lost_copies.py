@@ -8,9 +8,9 @@ from pathlib import Path
 
 from harness import add, becomes, build_dir, equal, main, true
 from harness.build import need_kill_points, need_no_sanitizer
-from harness.cluster import META, PATIENCE, Cluster, eventually
+from harness.cluster import META, PATIENCE, Cluster, Session, eventually
 from harness.operate import reload, under
-from harness.web import raftz
+from harness.web import page, raftz
 
 
 def case(**options):
@@ -167,6 +167,46 @@ def an_empty_copy_does_not_lead_beside_a_full_one_when_all_logs_are_lost(c):
 	keeper.kill_role("raft")
 	c.recover()
 	equal([c.agreed_state(name)["messages"] for name in names], [3] * len(names))
+
+
+@case()
+def a_stream_that_is_deleted_while_a_new_server_lacks_its_account_leaves_no_orphan(c):
+	"""A server that began with an empty meta log keeps the copies from before its start, whatever that log says."""
+	c.js.stream()
+	c.js.fill(5)
+	c.agreed_state()
+	node = c.others(c.leader(), c.leader(META))[0]
+	c.elect(c.others(node)[0], "S", META)
+	reload(node, without_account(node))
+	becomes(node.copy_of, None, PATIENCE)
+	with Session(c.leader(), "A") as js:
+		js.api("STREAM.DELETE.S")
+	reload(node, node.text)
+	eventually(lambda: "deletes its copy" in node.log() or "Detected orphaned" in node.log(), "its decision")
+	true("deletes its copy" in node.log(), "the copy is deleted")
+
+
+@case()
+def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
+	c.js.stream(max_msgs=3)
+	c.js.fill(2)
+	c.agreed_state()
+	follower = c.others(c.leader())[0]
+	c.close_sessions()
+	follower.finish()
+	c.start(follower)
+	c.js.stream(verb="UPDATE", max_msgs=100, description="the update")
+	c.js.fill(1)
+	c.agreed_state()
+	c.close_sessions()
+	follower.finish()
+	true(follower.damage("natsd/streams/*/state", b"the update"), "the update is in the state file")
+	c.start(follower)
+	follower.wait_log("the end of its state file is damaged")
+	c.js.fill(10)
+	becomes(lambda: follower.copy_of()["last_seq"], 13, PATIENCE)
+	equal(page(follower, "jsz?acc=A&streams=1&config=1")["account_details"][0]["stream_detail"][0]["config"]["max_msgs"], 100)
+	equal(c.agreed_state()["messages"], 13)
 
 
 main()
