@@ -132,13 +132,20 @@ removal_bytes(const struct store *store, const struct totals *t)
 	return (store->options.in_memory ? 0 : sizes_removals(store, t->state + (has_block ? t->block : 0)));
 }
 
+/* By how much the reserve is below its least size. */
+static uint64_t
+bytes_owed(const struct store *store, const struct totals *t)
+{
+	return (less(reserve_bytes_for(store, t, COVER_LEAST), reserve_status(store->below).bytes));
+}
+
 /* Messages must not take the place of a reserve that is still to be made, nor the room for merging a mostly void index. */
 static struct space_gauge
 gauge_of(const struct store *store, const struct totals *t, uint64_t free_bytes)
 {
 	const struct space *x = &store->commit->space;
 	struct reserve_status reserve = reserve_status(store->below);
-	uint64_t owed = less(reserve_bytes_for(store, t, COVER_LEAST), reserve.bytes);
+	uint64_t owed = bytes_owed(store, t);
 	struct space_gauge g = { .free = free_bytes, .reserve = reserve.free, .for_removals = removal_bytes(store, t),
 		.is_clearing = x->clearing_until.ns != 0 };
 
@@ -220,6 +227,8 @@ look(struct store *store, struct totals *t, struct space_gauge *g, struct mono n
 		return (false);
 	add_indexes(store, t);
 	track_clearing(x, t, now);
+	if (bytes_owed(store, t) == 0) /* an old refusal says nothing about the next growth */
+		x->was_refused = false;
 	*g = gauge_of(store, t, free_bytes);
 	set_level(x, level_without_copies(store, t, *g), now);
 	x->margin = g->margin;
