@@ -673,6 +673,10 @@ segments_settle(struct scan *s, unsigned used)
 			    disk_sync(j->disk, g->handle) != 0)
 				return (err_sys(s->err, "sync journal segment %08x", g->slot));
 		}
+		if (g->state == SEGMENT_ALIEN) {
+			disk_close(j->disk, g->handle);
+			g->handle = -1;
+		}
 	}
 	return (0);
 }
