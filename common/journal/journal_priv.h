@@ -32,6 +32,7 @@ struct segment {
 	uint64_t wipe; /* to be overwritten once it is free, since this wish; 0: not */
 	bool head_due; /* active: its header goes with the first commit */
 	bool ours;     /* it was begun or continued since the journal was opened */
+	bool is_damaged; /* alien: its file is renamed once the commits up to `last` are released */
 	uint32_t slot;
 	int handle;
 	uint64_t bytes;

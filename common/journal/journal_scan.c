@@ -150,6 +150,7 @@ segment_without_head(struct scan *s, struct segment *g)
 		g->state = SEGMENT_BLANK;
 	} else if (empty == 0) {
 		report(s, true, "journal segment %08x: its header is damaged", g->slot);
+		g->is_damaged = true;
 	}
 	return (empty < 0 ? -1 : 0);
 }
@@ -168,7 +169,7 @@ segment_identify(struct scan *s, struct segment *g)
 	if (n < 0)
 		return (err_sys(s->err, "read journal segment %08x", g->slot));
 	if (all_zero(sector, sizeof(sector))) {
-		if (g->bytes < JOURNAL_SEGMENT_MIN)
+		if ((g->is_damaged = g->bytes < JOURNAL_SEGMENT_MIN))
 			report(s, true, "journal segment %08x is cut to %" PRIu64 " bytes",
 			    g->slot, g->bytes);
 		g->state = SEGMENT_BLANK;
@@ -260,6 +261,7 @@ segments_order(struct scan *s)
 			continue;
 		report(s, true, "journal segment %08x is a copy of another", g->slot);
 		g->state = SEGMENT_ALIEN;
+		g->is_damaged = true;
 		g->serial = 0;
 		qsort(j->segments, j->segment_count, sizeof(*j->segments), by_serial);
 		i = 0;
@@ -676,6 +678,7 @@ segments_settle(struct scan *s, unsigned used)
 		if (g->state == SEGMENT_ALIEN) {
 			disk_close(j->disk, g->handle);
 			g->handle = -1;
+			g->last = j->number;
 		}
 	}
 	return (0);

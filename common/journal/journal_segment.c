@@ -737,6 +737,18 @@ segment_shrink(struct journal *j, bool even_if_full)
 	return (!j->no_room || even_if_full);
 }
 
+/* Under its old name, each later start would report the same damage.  If this fails, the next start tries again. */
+static void
+rename_damaged(struct journal *j, struct segment *s)
+{
+	char name[JOURNAL_NAME_BYTES], aside[JOURNAL_NAME_BYTES + sizeof(".damaged")];
+
+	segment_name(name, s->slot);
+	snprintf(aside, sizeof(aside), "%s.damaged", name);
+	s->is_damaged = false;
+	(void)disk_rename(j->disk, j->dir, name, j->dir, aside);
+}
+
 void
 segment_recycle(struct journal *j, uint64_t released)
 {
@@ -749,6 +761,8 @@ segment_recycle(struct journal *j, uint64_t released)
 			s->state = SEGMENT_FREE;
 		else if (s->state == SEGMENT_BROKEN)
 			s->last = 0;
+		else if (s->is_damaged)
+			rename_damaged(j, s);
 	}
 	forget_broken(j);
 	segment_wipe_free(j);

@@ -655,6 +655,36 @@ START_TEST(foreign_files_are_left_alone)
 }
 END_TEST
 
+START_TEST(a_damaged_segment_is_reported_until_its_commits_are_released)
+{
+	struct disk *d = damage_base();
+	struct err err;
+	struct found f;
+	size_t n;
+	uint8_t *p = disk_load(d, DISK_ROOT, "00000000.jnl", 1 << 20, &n);
+
+	p[16] ^= 1;
+	p[272] ^= 1;
+	ck_assert_int_eq(disk_replace(d, DISK_ROOT, "00000008.jnl", p, _i == 0 ? 0 : n, &err), 0);
+	free(p);
+	for (unsigned start = 0; start < 3; start++) {
+		struct journal *j = open_journal(d, &journal_small, &f);
+		struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+
+		ck_assert_uint_eq(f.damage, start < 2);
+		if (start == 1)
+			journal_release(w, journal_synced(j));
+		journal_want_commit(j);
+		run_all(j);
+		journal_free(j);
+	}
+	p = disk_load(d, DISK_ROOT, "00000008.jnl.damaged", 1 << 20, &n);
+	ck_assert_ptr_nonnull(p);
+	free(p);
+	disk_free(d);
+}
+END_TEST
+
 static void
 add_tests(TCase *tc)
 {
@@ -665,6 +695,7 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, a_failed_sync_with_interval_heals, 0, 2);
 	tcase_add_loop_test(tc, with_interval_what_counts_as_synced_survives_any_fault, 0, 4);
 	tcase_add_test(tc, cut_after_cut);
+	tcase_add_loop_test(tc, a_damaged_segment_is_reported_until_its_commits_are_released, 0, 2);
 	tcase_add_test(tc, broken_segments_leave_room_for_the_commits_in_flight);
 	tcase_add_loop_test(tc, growth_on_a_full_disk_fails_no_commit, 0, 6);
 	tcase_add_test(tc, shrinking_on_a_full_disk_keeps_the_spares);
