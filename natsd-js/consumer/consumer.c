@@ -236,7 +236,9 @@ consumers_unload(struct js_stream *s, bool ends)
 		if (ends)
 			consumer_announce_deletion(c);
 		else
-			STEPS_UNIT(consumer_complete_rewrite(c); consumer_keep_count(c); lane_flush(s->lane));
+			STEPS_UNIT(consumer_complete_rewrite(c); consumer_keep_count(c); result = lane_flush(s->lane));
+		if (result != RESULT_OK) /* replies that wait for these changes would otherwise leave without them */
+			return (result);
 		detach(c);
 		consumer_free(c);
 	}

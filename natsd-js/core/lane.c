@@ -155,17 +155,18 @@ lane_clean(struct lane *l, struct dirty *d)
 	d->listed = false;
 }
 
-void
+enum result
 lane_flush(struct lane *l)
 {
 	struct dirty *d;
 
 	while ((d = TAILQ_FIRST(&l->dirty)) != NULL) {
 		if (d->flush(d) != RESULT_OK)
-			return;
+			return (WAIT_ROOM);
 		lane_clean(l, d);
 	}
 	l->dirty_bytes = 0;
+	return (RESULT_OK);
 }
 
 static void
@@ -285,7 +286,7 @@ lane_flush_all(struct lane *first)
 	struct lane *l;
 
 	LANE_FOREACH(l, first)
-		lane_flush(l);
+		(void)lane_flush(l);
 	return (all_flushed(first));
 }
 
@@ -324,7 +325,7 @@ submit(struct lane *l)
 	bool changed;
 
 	LANE_FOREACH(each, l)
-		lane_flush(each);
+		(void)lane_flush(each);
 	changed = store_changed(l->store);
 	if (changed) {
 		store_mark(l->store, l->outbox.epoch, l->outbox.end);

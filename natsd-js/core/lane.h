@@ -223,7 +223,7 @@ lane_lacks_space_for(const struct lane *l, enum space_use use)
  * lane_clean - cancels that call. */
 void lane_dirty(struct lane *, struct dirty *, size_t bytes);
 void lane_clean(struct lane *, struct dirty *);
-void lane_flush(struct lane *); /* writes the lane's dirty state to the store now */
+enum result lane_flush(struct lane *); /* writes the lane's dirty state to the store now; WAIT_ROOM: not all of it */
 /*
  * lane_flush_all - flushes every lane of the store.  false: some state did not fit into the commit.
  */

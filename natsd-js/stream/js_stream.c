@@ -491,17 +491,21 @@ js_stream_drop_filters(struct js_stream *s)
 enum result
 js_stream_prepare_unload(struct js_stream *s, bool ends)
 {
+	enum result result;
+
 	if (s->loading == NULL)
 		begin_loading(s);
 	timer_stop(&js_memory_lane(s->js)->background, &s->loading->timer);
-	return (consumers_unload(s, ends));
+	if ((result = consumers_unload(s, ends)) == RESULT_OK && !ends)
+		STEPS_UNIT(result = lane_flush(s->lane));
+	return (result);
 }
 
 void
 js_stream_unload(struct js_stream *s)
 {
 	consumers_keep_counts(s);
-	lane_flush(s->lane);
+	(void)lane_flush(s->lane);
 	stream_tell(s->stored, NULL, NULL);
 	js_stream_free(s);
 }
