@@ -243,22 +243,23 @@ may_be_full(const struct consumer *c, int64_t from, int64_t to)
 	return (c->max_ack_pending != 0 && open >= c->max_ack_pending);
 }
 
+/* The deliveries that a fault has lost between these times count for max_deliver too. */
+static bool
+may_be_exhausted_unseen(const struct consumer *c, int64_t from, int64_t to)
+{
+	return (c->max_deliver != 0 && has_excuse(c, LOSES_REPLIES, from, to));
+}
+
 static const struct message *
 new_message_owed(const struct consumer *c, int64_t since, int64_t until)
 {
 	if (may_be_full(c, since, until))
 		return (NULL);
 	for (const struct message *m = c->history->messages; m != NULL; m = m->next)
-		if (m->stored_by <= since && m->first_delivered_at > until && !may_be_gone(m, until) && !is_held(c, m, since))
+		if (m->stored_by <= since && m->first_delivered_at > until && !may_be_gone(m, until) && !is_held(c, m, since) &&
+		    !(m->first_delivered_at == NEVER && may_be_exhausted_unseen(c, m->sent_at, since)))
 			return (m);
 	return (NULL);
-}
-
-/* The deliveries that a fault has lost count for max_deliver too. */
-static bool
-may_be_exhausted_unseen(const struct consumer *c, const struct delivery *d, int64_t time)
-{
-	return (c->max_deliver != 0 && has_excuse(c, LOSES_REPLIES, d->arrived_at, time));
 }
 
 static const struct delivery *
@@ -266,7 +267,7 @@ redelivery_owed(const struct consumer *c, int64_t since, int64_t until)
 {
 	EACH_DELIVERY(d, c)
 		if (d->arrived_at <= since && (d->later == NULL || d->later->arrived_at > until) &&
-		    latest_after(c, d) <= since && !may_be_finished(c, first_of_message(d), until) && !may_be_exhausted_unseen(c, d, since))
+		    latest_after(c, d) <= since && !may_be_finished(c, first_of_message(d), until) && !may_be_exhausted_unseen(c, d->arrived_at, since))
 			return (d);
 	return (NULL);
 }
