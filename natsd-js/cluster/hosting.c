@@ -346,12 +346,13 @@ is_half_created(const struct js_stream *s, const struct assignment *as)
 	    (stream_last_seq(s->stored) == 0 || stream_last_seq(s->stored) < s->config->first_seq));
 }
 
-/* Damage that swallows removals can swallow a change of the configuration too, which the stream's
- * log does not repeat.  A leader proposes the assigned configuration by itself. */
+/* Whether a follower has passed the entry of its stream's log that puts this assignment into effect.
+ * Its configuration then differs only if damage has swallowed the change.  Any sooner, the new limits
+ * would remove other messages than on the leader. */
 static bool
-may_have_lost_config(const struct js_stream *s)
+has_passed_update(const struct replica *r, const struct asset *a)
 {
-	return (s->replica->duty != DUTY_LEAD && stream_lost_removals(s->stored));
+	return (r->duty != DUTY_LEAD && r->log.configured >= a->index);
 }
 
 static enum result
@@ -369,7 +370,7 @@ update_stream(struct asset *a, struct js_stream *s)
 		return (fail(a, &why));
 	}
 	noted = note_orders_config(s->replica);
-	if (a->applied->unsupported == NULL && s->offline == NULL && (!noted || may_have_lost_config(s)) &&
+	if (a->applied->unsupported == NULL && s->offline == NULL && (!noted || has_passed_update(s->replica, a)) &&
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	result = follow(s->replica, a);

@@ -297,6 +297,14 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 			return (result);
 	} else if (config.n > 0) {
 		r->log.noted_term = term;
+		/* Damage can keep the messages after a note and lose its configuration.  This one may be
+		 * outdated too, so the assignment restores it, before further messages are stored. */
+		if (r->log.configured < pick_u64(note, "meta_index")) {
+			r->log.configured = pick_u64(note, "meta_index");
+			replica_changed(r);
+			replica_unsettle(r);
+			return (WAIT_PEER);
+		}
 	}
 	if (pick_bool(note, "mirrored"))
 		set_mirrored(r);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A server that lacks its copy must not take an old assignment for a new one."""
 
+import os
 import signal
 import time
 from datetime import datetime
@@ -202,11 +203,34 @@ def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
 	follower.finish()
 	true(follower.damage("natsd/streams/*/state", b"the update"), "the update is in the state file")
 	c.start(follower)
-	follower.wait_log("the end of its state file is damaged")
+	follower.wait_log("of its state file")
 	c.js.fill(10)
 	becomes(lambda: follower.copy_of()["last_seq"], 13, PATIENCE)
 	equal(page(follower, "jsz?acc=A&streams=1&config=1")["account_details"][0]["stream_detail"][0]["config"]["max_msgs"], 100)
 	equal(c.agreed_state()["messages"], 13)
+
+
+@case()
+def a_follower_with_a_damaged_journal_applies_no_update_early(c):
+	c.js.stream()
+	c.js.fill(5, "s.keep")
+	c.js.fill(5, "s.junk")
+	c.agreed_state()
+	follower = c.others(c.leader())[0]
+	c.close_sessions()
+	follower.finish()
+	segment = next(follower.data.glob("natsd/journal/*.jnl"))
+	empty = segment.with_name("000000ff.jnl")
+	empty.touch()
+	os.chown(empty, segment.stat().st_uid, segment.stat().st_gid)
+	with Session(c.leader(), "A") as js:
+		js.api("STREAM.PURGE.S", {"filter": "s.junk"})
+		js.stream(verb="UPDATE", max_msgs=5)
+		js.store("s.keep")
+	c.start(follower)
+	follower.wait_log("is cut to 0 bytes")
+	becomes(lambda: (follower.copy_of() or {}).get("last_seq"), 11, PATIENCE)
+	equal(follower.copy_of()["first_seq"], 2)
 
 
 main()
