@@ -116,6 +116,14 @@ timer_wait(struct timers *all, struct timer *t, unsigned events, int64_t now)
 }
 
 void
+timer_retry_at(struct timers *all, struct timer *t, int64_t at)
+{
+	if (all->doubted == t)
+		all->doubted = NULL;
+	timer_set(all, t, at);
+}
+
+void
 timer_resume(struct timers *all, struct timer *t, enum result r, int64_t now)
 {
 	if (r == RESULT_AGAIN)

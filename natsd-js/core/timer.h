@@ -93,6 +93,9 @@ earlier_of(int64_t a, int64_t b)
 void timer_set(struct timers *, struct timer *, int64_t at);
 void timer_stop(struct timers *, struct timer *);	     /* harmless if the timer is not set */
 
+/* timer_retry_at - timer_set for work that has failed, which therefore has missed no event. */
+void timer_retry_at(struct timers *, struct timer *, int64_t at);
+
 /* timer_advance - sets the timer to `at`, unless it is already set to an earlier time. */
 void timer_advance(struct timers *, struct timer *, int64_t at);
 

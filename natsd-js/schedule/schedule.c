@@ -497,7 +497,7 @@ on_timer(struct timer *t)
 	else if (is_unfinished(r))
 		js_stream_resume(s, t, r);
 	else
-		timer_set(&s->lane->timers, t, s->js->now + NS_PER_S);
+		timer_retry_at(&s->lane->timers, t, s->js->now + NS_PER_S);
 	arena_free(&memory);
 }
 
