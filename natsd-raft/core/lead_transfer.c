@@ -10,6 +10,7 @@
 /* Time for the chosen successor to catch up with the leader's log; after that the best member is
  * taken. */
 #define LEVEL_MS 1000
+#define RELAY_MS 5000 /* the same for all members, if this leader is a relay */
 
 static bool
 is_eligible(const struct raft *g, const struct raft_peer *p)
@@ -57,6 +58,28 @@ raft_resign(struct raft *g)
 		hand_over(g, best_member(g));
 }
 
+/* Whether this leader was elected only to pass its log in memory on: it may not serve, and has logged no proposal since. */
+static bool
+is_relay(const struct raft *g)
+{
+	const struct raft_entry *last = raft_entry(g, g->log.last.index);
+
+	return (g->mode.in_memory && g->mode.observer && last != NULL && last->control);
+}
+
+/* A member discards a refill that is interrupted (raft_log_is_stranded).  If each relay left before its
+ * end, that member would never get the log. */
+static bool
+has_yet_to_relay(const struct raft *g)
+{
+	if (!is_relay(g))
+		return (false);
+	FOR_PEERS(p, g)
+		if (p != g->self && p->member && raft_is_live(g, p) && p->match < g->term_start)
+			return (true);
+	return (false);
+}
+
 /* Begins to transfer the leadership, to `preferred` if possible.  It starts a new round of
  * heartbeats, whose replies show which possible successors are running now. */
 void
@@ -67,7 +90,7 @@ raft_transfer(struct raft *g, uint64_t preferred)
 	if (g->role != RAFT_LEADER || g->lead.successor != 0)
 		return;
 	g->lead.successor = p != NULL && p->member ? preferred : g->host->id;
-	g->lead.transfer_until = g->host->now + LEVEL_MS;
+	g->lead.transfer_until = g->host->now + (is_relay(g) ? RELAY_MS : LEVEL_MS);
 	g->lead.round++;
 	leader_wake(g);
 	host_arm(g, LEVEL_MS, 0);
@@ -80,7 +103,7 @@ transfer_continue(struct raft *g)
 
 	if (p == g->self) /* our own id as successor means that any member will do */
 		p = best_member(g);
-	if (is_eligible(g, p) && p->round == g->lead.round && p->match == raft_last_accepted(g) &&
+	if (is_eligible(g, p) && p->round == g->lead.round && p->match == raft_last_accepted(g) && !has_yet_to_relay(g) &&
 	    (g->host->disk_failed ? g->commit : raft_applicable(g)) == g->log.last.index)
 		hand_over(g, p);
 	else if (g->host->now >= g->lead.transfer_until || g->members == 1)

@@ -189,6 +189,34 @@ START_TEST(transfers_reach_the_preferred_member)
 }
 END_TEST
 
+/* The two members that have the log may not serve.  One is elected, and gives up the leadership at once. */
+START_TEST(a_relay_stays_until_a_log_in_memory_is_refilled)
+{
+	const struct raft_mode observer = { .in_memory = true, .observer = true };
+
+	sim = sim_new((uint64_t)_i, 3);
+	sim->in_memory = true;
+	sim->snapshot_bytes = 2500000;
+	start_all();
+	commit_one();
+	sim_run(sim, 1500);
+	sim_compact(leader);
+	sim_compact(second);
+	sim_crash(third);
+	raft_transfer(sim_enter(leader), second->id);
+	while (second->raft->role != RAFT_LEADER)
+		sim_run(sim, 1);
+	sim_start(third);
+	raft_set_mode(sim_enter(leader), observer);
+	while (third->raft->leader == 0)
+		sim_run(sim, 1);
+	raft_set_mode(sim_enter(second), observer);
+	while (second->raft->role == RAFT_LEADER)
+		sim_run(sim, 1);
+	ck_assert_uint_ge(third->raft->log.last.index, second->raft->term_start);
+}
+END_TEST
+
 START_TEST(a_transfer_does_not_wait_for_a_failed_disk)
 {
 	uint64_t index, term;
@@ -588,6 +616,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_lost_resignation_is_noticed);
 	SCRIPT(a_leader_without_quorum_neither_reads_nor_proposes);
 	SCRIPT(transfers_reach_the_preferred_member);
+	SCRIPT(a_relay_stays_until_a_log_in_memory_is_refilled);
 	SCRIPT(a_transfer_does_not_wait_for_a_failed_disk);
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
