@@ -444,6 +444,17 @@ apply(struct group *g, const struct log_item *item)
 	return (apply_item(g, item));
 }
 
+/* While its log is replayed, a consumer releases no message.  One that has passed no stored message has none to release. */
+static void
+end_replay(struct replica *r)
+{
+	struct ledger *l = &r->ledger;
+
+	l->replaying = false;
+	if (l->started && (l->progress.next_seq > stream_first_seq(r->stream->stored) || r->stream->retention_waited))
+		retention_review(r->stream);
+}
+
 static void
 changed(struct group *g)
 {
@@ -451,11 +462,8 @@ changed(struct group *g)
 
 	if (!g->leading || !needs_snapshot(r))
 		founding_free(r);
-	if (r->ledger.replaying && group_is_current(g)) {
-		r->ledger.replaying = false;
-		if (r->ledger.progress.delivered.number > 0)
-			retention_review(r->stream);
-	}
+	if (r->ledger.replaying && group_is_current(g))
+		end_replay(r);
 	replica_group_changed(r);
 }
 
