@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/base/num.h"
 #include "tests/sim/cluster/work/work.h"
 
@@ -71,11 +73,15 @@ clock_was_wrong(const struct stream *s, unsigned n)
 	return (is_troubled(s->history.scope, 0, WRONG_CLOCK, schedules[n].sent_at, now()));
 }
 
-/* A repeating schedule does not wait for a clock that was set far back. */
+/* A repeating schedule does not wait for a clock that was set far back.  Firings that a full disk has refused
+ * move its planned time on from `announced`, and leave no message. */
 static bool
-follows_clock_back(const char *before, const char *next)
+follows_clock_back(const struct stream *s, unsigned n, const char *announced, const char *next)
 {
-	return (wall_parse(before) - wall_parse(next) >= 60 * SECONDS);
+	bool may_be_later = is_troubled(s->history.scope, 0, TAKES_SPACE, schedules[n].sent_at, now());
+	int64_t planned = MAX(wall_parse(announced), may_be_later ? wall_parse(wall_text(now())) : 0);
+
+	return (planned - wall_parse(next) >= 60 * SECONDS);
 }
 
 /* A single firing announces "purge", so a second one repeats that. */
@@ -89,8 +95,8 @@ check_firing(const struct stream *s, const struct stored *m, struct firings *all
 
 	JUDGE(RULE_SCHEDULE, s->name, num_parse_u64(m->payload, 0, SCHEDULES_MAX - 1, &n) != 0 || n >= count, "%s with another payload", what);
 	if (all[n].count > 0)
-		JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n) && follows_clock_back(all[n].next, next), RULE_SCHEDULE, s->name,
-		    strcmp(next, all[n].next) <= 0, "%s twice", what);
+		JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n) && follows_clock_back(s, (unsigned)n, all[n].next, next),
+		    RULE_SCHEDULE, s->name, strcmp(next, all[n].next) <= 0, "%s twice", what);
 	due = all[n].count > 0 ? wall_parse(all[n].next) : schedules[n].due_at;
 	JUDGE(RULE_SCHEDULE, s->name, schedules[n].ended_by != 0 && m->seq > schedules[n].ended_by, "%s after its end", what);
 	JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n), RULE_SCHEDULE, s->name, m->time / SECONDS < due / SECONDS,
