@@ -193,9 +193,13 @@ jobs_new(struct event_base *base, jobs_answer *answer, struct err *e)
 }
 
 bool
-jobs_idle(const struct jobs *all)
+jobs_abandon(struct jobs *all)
 {
-	return (LIST_EMPTY(&all->running));
+	struct job *j;
+
+	LIST_FOREACH(j, &all->running, link)
+		pthread_detach(j->thread);
+	return (!LIST_EMPTY(&all->running));
 }
 
 void

@@ -23,7 +23,8 @@ struct jobs *jobs_new(struct event_base *, jobs_answer *, struct err *); /* NULL
 /* jobs_start - copies a valid request and holds `https` for it.  May answer before it returns. */
 void jobs_start(struct jobs *, const struct lookup_msg *request, struct https *, void *client);
 
-bool jobs_idle(const struct jobs *); /* no thread is left */
+/* jobs_abandon - detaches the threads that are left.  If there are any, it returns true, and the process has to exit. */
+bool jobs_abandon(struct jobs *);
 void jobs_free(struct jobs *);	     /* only when idle */
 
 #endif

@@ -34,7 +34,7 @@ main(void)
 	    control_init(&control, &service, &e) != 0)
 		fatal("natsd-lookup: %s", e.text);
 	event_base_dispatch(base);
-	if (!jobs_idle(service.jobs))
+	if (jobs_abandon(service.jobs))
 		_exit(0); /* a blocked thread cannot be stopped, and still uses the libraries */
 	service_free(&service);
 	http_end();
