@@ -20,6 +20,7 @@
 
 #define RESYNC_FACTOR 64u /* bytes hashed for each byte looked at, before it is given up */
 #define PIECE_BYTES (1u << 20)
+#define RENAMED "; it will be kept as *.jnl.damaged, which nothing reads"
 
 struct body { /* the records of one commit, as if they stood behind its head */
 	const uint8_t *p; /* NULL: it cannot be opened */
@@ -149,7 +150,7 @@ segment_without_head(struct scan *s, struct segment *g)
 		    "it is made anew", g->slot);
 		g->state = SEGMENT_BLANK;
 	} else if (empty == 0) {
-		report(s, true, "journal segment %08x: its header is damaged", g->slot);
+		report(s, true, "journal segment %08x: its header is damaged" RENAMED, g->slot);
 		g->is_damaged = true;
 	}
 	return (empty < 0 ? -1 : 0);
@@ -170,7 +171,7 @@ segment_identify(struct scan *s, struct segment *g)
 		return (err_sys(s->err, "read journal segment %08x", g->slot));
 	if (all_zero(sector, sizeof(sector))) {
 		if ((g->is_damaged = g->bytes < JOURNAL_SEGMENT_MIN))
-			report(s, true, "journal segment %08x is cut to %" PRIu64 " bytes",
+			report(s, true, "journal segment %08x is cut to %" PRIu64 " bytes" RENAMED,
 			    g->slot, g->bytes);
 		g->state = SEGMENT_BLANK;
 		return (0);
@@ -259,7 +260,7 @@ segments_order(struct scan *s)
 
 		if (g->state != SEGMENT_FULL || g->serial != j->segments[i - 1].serial)
 			continue;
-		report(s, true, "journal segment %08x is a copy of another", g->slot);
+		report(s, true, "journal segment %08x is a copy of another" RENAMED, g->slot);
 		g->state = SEGMENT_ALIEN;
 		g->is_damaged = true;
 		g->serial = 0;
