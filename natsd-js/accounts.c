@@ -145,10 +145,10 @@ read_account_table(struct jetstream *js)
 			    STR_ARG(access->accounts[access->system_account].name));
 		if ((a = name_list_find(&js->accounts, str_of(name))) == NULL)
 			a = account_new(js, str_of(name));
-		/*
-		 * An account that is added again has a new id, so it must load and subscribe anew.
-		 */
-		STEPS_UNIT(unload_at_once(a));
+		/* An account that is added again has a new id, so it must load and subscribe anew.
+		 * An unloading that has begun goes on, since it may be waiting for the journal. */
+		if (a->loading == NULL || !a->loading->unloads)
+			STEPS_UNIT(unload_at_once(a));
 		endpoints_close(&a->api);
 		id_table_remove(&js->account_by_id, a->id);
 		a->id = ++js->account_ids_seen;
