@@ -165,23 +165,13 @@ addressee_of(const struct request *rq, const struct replica *r)
 	return (request_may_predate(rq, took_over_at) ? FOR_EITHER : FOR_THIS_LEADER);
 }
 
-static bool
-majority_has_shut_down(const struct group *g)
-{
-	unsigned running = 0;
-
-	for (unsigned i = 0; i < g->peer_count; i++)
-		running += (g->peers[i].state & PEER_MEMBER) != 0 && !node_of(g->js->cluster, g->peers[i].id)->stopped;
-	return (running < g->status.quorum && g->peer_count >= g->status.size);
-}
-
 /* Holds back the error reply to a modifying request until a majority confirms that this server
  * still leads.  Otherwise a deposed leader could refuse a request that its successor then
  * executes. */
 void
 cluster_confirm_refusal(struct api_call *c)
 {
-	if (c->authority == NULL || !c->authority->leading || !is_change(c->rq) || majority_has_shut_down(c->authority))
+	if (c->authority == NULL || !c->authority->leading || !is_change(c->rq) || node_majority_has_shut_down(c->authority))
 		return;
 	group_confirm_read(c->authority);
 	c->rq->gate = &c->authority->gate;

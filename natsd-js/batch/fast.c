@@ -187,7 +187,7 @@ refused(const struct fast *f)
 		batch_close(f->b);
 		return;
 	}
-	f->rq->stream->log->confirm_read(f->rq->stream); /* as in publish_nak() */
+	f->rq->stream->log->confirm_refusal(f->rq->stream); /* as in publish_nak() */
 	tell_error(f);
 	if (f->tolerant && f->operation != OP_COMMIT)
 		f->b->progress.count = f->seq;

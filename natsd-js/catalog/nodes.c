@@ -346,6 +346,16 @@ node_is_in_contact(const struct cluster *cl, uint64_t id)
 }
 
 bool
+node_majority_has_shut_down(const struct group *g)
+{
+	unsigned running = 0;
+
+	for (unsigned i = 0; i < g->peer_count; i++)
+		running += (g->peers[i].state & PEER_MEMBER) != 0 && !node_of(g->js->cluster, g->peers[i].id)->stopped;
+	return (running < g->status.quorum && g->peer_count >= g->status.size);
+}
+
+bool
 node_is_leaving(const struct cluster *cl, uint64_t id)
 {
 	const struct node *n = node_of(cl, id);

@@ -62,6 +62,8 @@ bool node_is_online(const struct cluster *, uint64_t id);
 /* node_is_in_contact - whether the server is online and natsd-raft has heard from it in the last
  * seconds. */
 bool node_is_in_contact(const struct cluster *, uint64_t id);
+/* node_majority_has_shut_down - whether so many members have announced their shutdown that the group can elect nobody. */
+bool node_majority_has_shut_down(const struct group *);
 /* node_is_leaving - whether the server is in lame duck mode, in which it does not count as
  * online. */
 bool node_is_leaving(const struct cluster *, uint64_t id);

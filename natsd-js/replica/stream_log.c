@@ -391,6 +391,13 @@ confirm_read(struct js_stream *s)
 		group_confirm_read(&s->replica->group);
 }
 
+static void
+confirm_refusal(struct js_stream *s)
+{
+	if (stream_is_replicated(s) && !node_majority_has_shut_down(&s->replica->group))
+		confirm_read(s);
+}
+
 static struct stream_description
 describe(const struct js_stream *s)
 {
@@ -414,6 +421,7 @@ const struct stream_log_ops replica_stream_log = {
 	.status = status,
 	.explain_shortage = explain_shortage,
 	.confirm_read = confirm_read,
+	.confirm_refusal = confirm_refusal,
 	.leader_evicts = copy_audit_leader_evicts,
 	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,

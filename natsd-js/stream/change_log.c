@@ -78,6 +78,7 @@ const struct stream_log_ops journal_stream_log = {
 	.propose_note = propose_note,
 	.status = status,
 	.confirm_read = do_nothing,
+	.confirm_refusal = do_nothing,
 	.last_seq = last_seq,
 	.touches = touches,
 	.defers = defers,

@@ -80,6 +80,8 @@ struct stream_log_ops {
 	void (*explain_shortage)(const struct js_stream *, struct err *);
 	/* confirm_read - later replies wait until a majority has confirmed the leadership. */
 	void (*confirm_read)(struct js_stream *);
+	/* confirm_refusal - the same, unless a majority has shut down, so that there can be no newer leader. */
+	void (*confirm_refusal)(struct js_stream *);
 
 	/*
 	 * For a follower whose disk is full (overflow.h).

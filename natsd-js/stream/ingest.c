@@ -38,7 +38,7 @@ publish_nak(struct request *rq, const struct api_failure *why)
 {
 	/* The message may also have reached a newer leader, which stores it. */
 	if (rq->msg.reply.n > 0)
-		rq->stream->log->confirm_read(rq->stream);
+		rq->stream->log->confirm_refusal(rq->stream);
 	send_nak(rq, why);
 }
 

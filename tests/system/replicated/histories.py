@@ -235,4 +235,15 @@ def a_leader_whose_majority_has_shut_down_refuses_a_second_removal():
 		equal(code(system.attempt("$JS.API.SERVER.REMOVE", {"peer": stopped[1].name}, timeout=PATIENCE).json), 10202)
 
 
+@case
+def a_leader_whose_majority_has_shut_down_refuses_an_oversized_message():
+	with Cluster(3) as c:
+		c.js.stream(max_msg_size=200)
+		leader = c.hosts()[0]
+		js = c.connect(leader)
+		for node in c.others(leader):
+			node.finish()
+		equal(code(js.publish("s.a", "x" * 201)), 10054)
+
+
 main()
