@@ -606,6 +606,15 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 		    .filter = subject != NULL ? filter_only(*subject) : FILTER_ALL });
 }
 
+/* Whether task `queued` has yet to examine all messages that sweep `t` would. */
+static bool
+covers_sweep(const struct task *queued, const struct task *t)
+{
+	return (queued != NULL && queued->kind == t->kind && filter_is_any(queued->filter) && queued->seq <= t->seq &&
+	    queued->keep == 0);
+}
+
+/* Publishes wait for all sweeps, so those that many consumers ask for at once become one. */
 static void
 start_sweep(struct js_stream *s, struct task *t)
 {
@@ -613,10 +622,12 @@ start_sweep(struct js_stream *s, struct task *t)
 
 	if (first == NULL && !steps_spent())
 		start(s, t);
-	else if (first == NULL || first->kind != t->kind || !filter_is_any(first->filter) || first->seq > t->seq || first->keep != 0)
-		task_enqueue(s, t);
-	else
+	else if (covers_sweep(first, t))
 		first->sweep.outdated = true;
+	else if (covers_sweep(s->newest_task, t))
+		s->newest_task->sweep.outdated = true;
+	else
+		task_enqueue(s, t);
 }
 
 void
