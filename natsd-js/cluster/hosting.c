@@ -346,15 +346,6 @@ is_half_created(const struct js_stream *s, const struct assignment *as)
 	    (stream_last_seq(s->stored) == 0 || stream_last_seq(s->stored) < s->config->first_seq));
 }
 
-/* Whether a follower has passed the entry of its stream's log that puts this assignment into effect.
- * Its configuration then differs only if damage has swallowed the change.  Any sooner, the new limits
- * would remove other messages than on the leader. */
-static bool
-has_passed_update(const struct replica *r, const struct asset *a)
-{
-	return (r->duty != DUTY_LEAD && r->log.configured >= a->index);
-}
-
 static enum result
 update_stream(struct asset *a, struct js_stream *s)
 {
@@ -370,7 +361,7 @@ update_stream(struct asset *a, struct js_stream *s)
 		return (fail(a, &why));
 	}
 	noted = note_orders_config(s->replica);
-	if (a->applied->unsupported == NULL && s->offline == NULL && (!noted || has_passed_update(s->replica, a)) &&
+	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	result = follow(s->replica, a);

@@ -256,12 +256,13 @@ proceed(struct replica *r, uint64_t index)
 
 	if ((result = catchup_remove(r->stream, c->goal.first_seq, &c->goal.deleted, &c->range)) != RESULT_OK ||
 	    (result = fetch(r, index)) != RESULT_OK || (result = lane_room(r->stream->lane, 0)) != RESULT_OK ||
-	    (result = take_first_seq(r->stream, &c->goal)) != RESULT_OK ||
-	    (c->to_snapshot && (result = note_apply_summary(r, buf_str(&c->note))) != RESULT_OK))
+	    (result = take_first_seq(r->stream, &c->goal)) != RESULT_OK)
 		return (result);
-	r->log.failed = r->log.catchup->goal.failed;
-	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
-	r->log.replay_next = r->log.catchup->goal.last_seq + 1;
+	r->log.replaying = stream_last_seq(r->stream->stored) > c->goal.last_seq;
+	r->log.replay_next = c->goal.last_seq + 1;
+	if (c->to_snapshot && (result = note_apply_summary(r, buf_str(&c->note))) != RESULT_OK)
+		return (result);
+	r->log.failed = c->goal.failed;
 	replica_sync(r, SYNC_DONE);
 	fitness_review(r);
 	return (RESULT_OK);

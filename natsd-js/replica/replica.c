@@ -34,6 +34,7 @@ replica_new(struct js_stream *s, struct js_consumer *c)
 		s->replica = r;
 		s->log = &replica_stream_log;
 		r->log.lacks_consumers = s->loading != NULL;
+		r->log.replayed_config = BUF_UNBOUNDED;
 		r->receipts = must_alloc(sizeof(*r->receipts));
 		*r->receipts = (struct receipts){ .replica = r, .sweep.fire = letters_sweep };
 	} else {

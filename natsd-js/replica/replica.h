@@ -148,6 +148,9 @@ struct stream_log {
 	bool replaying; /* the entries being applied have messages that the store already holds */
 	/* During a replay, the sequence that the log's next message gets; 0 if not known. */
 	uint64_t replay_next;
+	/* The last configuration that a replay has passed, as JSON; may be empty.  It takes effect when
+	 * the replay ends, since an earlier one's limits must not remove later messages. */
+	struct buf replayed_config;
 	struct revival revivals[REVIVALS_MAX]; /* the newest first, as last learned from a leader */
 
 	/* This server has followed a serving leader, and has since seen no sign of lost log entries. */
@@ -531,6 +534,8 @@ enum result note_apply(struct replica *, struct json_value note, uint64_t term, 
 /* note_apply_summary - applies the configuration and other state that natsd adds to a stream's
  * snapshot (its note).  `note` is empty if the snapshot has none. */
 enum result note_apply_summary(struct replica *, struct str note);
+/* note_end_replay - after a replay, restores the log's configuration if damage has swallowed an update. */
+enum result note_end_replay(struct replica *);
 enum result note_before_item(struct replica *, const struct log_item *);
 void note_tend(struct replica *);
 

@@ -32,11 +32,11 @@ put(const struct replica *r, struct str value)
 }
 
 /* Where applying the log resumes after a restart.  An open atomic batch and a consumer's committed
- * state are only in memory, so their items are applied again. */
+ * state are only in memory, so their items are applied again.  So is a replayed configuration. */
 static struct log_position
 restart_position(const struct replica *r)
 {
-	if (r->consumer != NULL)
+	if (r->consumer != NULL || r->log.replayed_config.len > 0)
 		return ((struct log_position){ .index = 0 });
 	return (r->log.batch.count > 0 ? r->log.batch.start : r->group.applied);
 }
@@ -161,7 +161,10 @@ load(void *stream, struct str consumer, struct str value)
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
 	if ((flags & STATE_LOGGED) && r->name[0] != '\0')
 		replica_set_logging(r, (flags & STATE_UNLOGGED) ? LOGGING_PARTIAL : LOGGING_WHOLE);
-	if (s->offline == NULL && (c == NULL || c->offline == NULL) && epoch == s->lane->epoch)
+	/* Damage that swallows removals can swallow an update too, which only a replay of the log restores. */
+	if (c == NULL && s->offline == NULL && replica_has_log(r) && stream_lost_removals(s->stored))
+		r->group.applied = (struct log_position){ .index = 0 };
+	else if (s->offline == NULL && (c == NULL || c->offline == NULL) && epoch == s->lane->epoch)
 		replica_set_duty(r, replica_has_log(r) ? DUTY_RESUME : DUTY_LEAD);
 	if (c == NULL && r->duty == DUTY_FOLLOW && (s->config->allow_direct || s->config->mirror_direct))
 		r->cluster->loaded_direct_follower = true;

@@ -370,6 +370,8 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 
 	if ((item->type == ITEM_NORMAL || sync_is_making_room(r->log.stage)) && (result = reconcile_advance(r)) != RESULT_OK)
 		return (result);
+	if (item->type == ITEM_NORMAL && (result = note_end_replay(r)) != RESULT_OK)
+		return (result);
 	if (item->type != ITEM_NORMAL)
 		return (item->type != ITEM_SNAPSHOT || item->own ? RESULT_OK : catchup_to_snapshot(r, item));
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
@@ -405,6 +407,8 @@ apply(struct group *g, const struct log_item *item)
 		end_batch(r);
 	}
 	r->log.replaying &= !item->own || item->type != ITEM_SNAPSHOT;
+	if (item->type == ITEM_SNAPSHOT || (g->applied.index == 0 && g->applied.items == 0))
+		buf_free(&r->log.replayed_config);
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
 	if ((result = take_item(r, item, op, body)) != RESULT_OK)
@@ -512,7 +516,8 @@ snapshot(struct group *g, struct buf *out)
 	if (!r->log.summarizing)
 		begin_summary(r);
 	if ((r->logging == LOGGING_PARTIAL && g->leading) ||
-	    (replica_rules(r)->snapshots && r->log.batch.count == 0 && !r->log.replaying && !js_stream_is_busy(r->stream)))
+	    (replica_rules(r)->snapshots && r->log.batch.count == 0 && !r->log.replaying && r->log.replayed_config.len == 0 &&
+	    !js_stream_is_busy(r->stream)))
 		result = list_gaps(r);
 	if (stream_awaits_repair(r->stream->stored) && !(r->logging == LOGGING_PARTIAL && g->leading))
 		result = RESULT_NONE;
@@ -552,5 +557,6 @@ stream_log_free(struct replica *r)
 	fifo_free(&r->log.purges);
 	r->log.last_proposed = r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
+	buf_free(&r->log.replayed_config);
 	r->log.replaying = r->log.summarizing = false;
 }

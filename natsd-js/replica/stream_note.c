@@ -196,6 +196,7 @@ static void
 follow_meta_log(struct replica *r)
 {
 	r->log.noted_term = 0;
+	buf_free(&r->log.replayed_config);
 	replica_changed(r);
 	markers_expiry_due(r->stream);
 	replica_unsettle(r);
@@ -229,7 +230,10 @@ note_tend(struct replica *r)
 {
 	const struct group *g = &r->group;
 	int64_t at = g->leader_changed_at + FIRST_NOTE_NS;
+	enum result result;
 
+	if (r->failure == NULL && is_unfinished(result = note_end_replay(r)))
+		replica_resume(r, result);
 	schedule_consumer_count(r);
 	if (r->log.noted_term == 0 || r->log.noted_term == g->status.term || group_is_elected(g) ||
 	    !group_is_current(g) || g->applied.index < g->status.commit)
@@ -266,6 +270,35 @@ apply_config(struct replica *r, struct str text)
 	return (true);
 }
 
+static void
+keep_replayed_config(struct replica *r, struct str config, uint64_t meta_index)
+{
+	if (!r->log.replaying || meta_index < r->log.configured)
+		return;
+	r->log.configured = meta_index;
+	r->log.replayed_config.len = 0;
+	must(buf_add_str(&r->log.replayed_config, config));
+}
+
+enum result
+note_end_replay(struct replica *r)
+{
+	struct js_stream *s = r->stream;
+	struct str config = buf_str(&r->log.replayed_config);
+
+	if (config.n == 0 || r->log.replaying)
+		return (RESULT_OK);
+	if (js_stream_is_busy(s))
+		return (WAIT_STREAM);
+	if (!lane_has_room(s->lane, 2 * config.n))
+		return (WAIT_ROOM);
+	if (!apply_config(r, config))
+		return (RESULT_ERROR);
+	buf_free(&r->log.replayed_config);
+	replica_changed(r);
+	return (js_stream_is_busy(s) ? WAIT_STREAM : RESULT_OK);
+}
+
 enum result
 note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 {
@@ -288,6 +321,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 		if (config.n > 0) {
 			r->log.noted_term = term;
 			r->log.configured = pick_u64(note, "meta_index");
+			buf_free(&r->log.replayed_config);
 		}
 		if (js_stream_is_busy(s))
 			return (WAIT_STREAM);
@@ -297,14 +331,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 			return (result);
 	} else if (config.n > 0) {
 		r->log.noted_term = term;
-		/* Damage can keep the messages after a note and lose its configuration.  This one may be
-		 * outdated too, so the assignment restores it, before further messages are stored. */
-		if (r->log.configured < pick_u64(note, "meta_index")) {
-			r->log.configured = pick_u64(note, "meta_index");
-			replica_changed(r);
-			replica_unsettle(r);
-			return (WAIT_PEER);
-		}
+		keep_replayed_config(r, config, pick_u64(note, "meta_index"));
 	}
 	if (pick_bool(note, "mirrored"))
 		set_mirrored(r);

@@ -187,8 +187,7 @@ def a_stream_that_is_deleted_while_a_new_server_lacks_its_account_leaves_no_orph
 	true("deletes its copy" in node.log(), "the copy is deleted")
 
 
-@case()
-def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
+def lose_an_update_to_damage(c, is_repeated):
 	c.js.stream(max_msgs=3)
 	c.js.fill(2)
 	c.agreed_state()
@@ -198,6 +197,8 @@ def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
 	c.start(follower)
 	c.js.stream(verb="UPDATE", max_msgs=100, description="the update")
 	c.js.fill(1)
+	if is_repeated:
+		c.js.stream(verb="UPDATE", max_msgs=100, description="the update")
 	c.agreed_state()
 	c.close_sessions()
 	follower.finish()
@@ -208,6 +209,17 @@ def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
 	becomes(lambda: follower.copy_of()["last_seq"], 13, PATIENCE)
 	equal(page(follower, "jsz?acc=A&streams=1&config=1")["account_details"][0]["stream_detail"][0]["config"]["max_msgs"], 100)
 	equal(c.agreed_state()["messages"], 13)
+
+
+@case()
+def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
+	lose_an_update_to_damage(c, is_repeated=False)
+
+
+@case()
+def a_follower_that_loses_an_update_that_was_repeated_does_not_keep_the_old_limits(c):
+	"""The repetition renews the assignment, and adds nothing to the stream's log."""
+	lose_an_update_to_damage(c, is_repeated=True)
 
 
 @case()
