@@ -15,6 +15,7 @@
 static struct stream stream = { .name = "AMNESIA", .account = FIRST_CLIENT_ACCOUNT, .has_consumer = true, .replicas = 1 };
 static unsigned published, acknowledged; /* the payloads of the last such messages */
 static bool was_cut_off[SERVERS_MAX], has_lost_memory;
+static bool is_scaled_down, was_emptied[SERVERS_MAX]; /* in this round */
 static bool has_other_history[SERVERS_MAX]; /* it has reported that, so one repair follows */
 
 static const char *
@@ -113,7 +114,7 @@ crash_some(struct dice *dice, bool only_raft)
 	}
 	for (struct server *x = servers; x < servers + cluster.servers; x++)
 		if (!x->up) {
-			has_lost_memory = true;
+			has_lost_memory = was_emptied[x->index] = true;
 			fiber_sleep(dice_scale(dice, 10 * MS, 3 * SECONDS));
 			server_start(x);
 		}
@@ -153,10 +154,12 @@ static void
 scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
 {
 	bool only_raft = dice_percent(dice, 40);
-	unsigned payload;
+	unsigned payload, replicas = (unsigned)dice_between(dice, 1, cluster.servers);
 	uint64_t before;
 
-	s->replicas = (unsigned)dice_between(dice, 1, cluster.servers);
+	is_scaled_down = replicas < s->replicas;
+	memset(was_emptied, 0, sizeof(was_emptied));
+	s->replicas = replicas;
 	(void)api_send(c, s, "STREAM.UPDATE", config_of(s));
 	do {
 		fiber_sleep(dice_scale(dice, 20 * MS, SECONDS));
@@ -177,13 +180,24 @@ scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
 	    "message %" PRIu64 " is lost, although no natsd-js has ended", before);
 }
 
-/* A server that has missed its removal from the stream keeps a copy whose messages the others have lost. */
+/* A server keeps a copy whose messages the others have lost, if it has missed its removal from the stream,
+ * or if they have crashed before they could show it those messages. */
+static bool
+may_keep_orphan(const struct server *x)
+{
+	bool has_lost_successor = false;
+
+	for (unsigned other = 0; other < cluster.servers; other++)
+		has_lost_successor |= is_scaled_down && other != x->index && was_emptied[other];
+	return (has_lost_successor || (was_cut_off[x->index] && has_lost_memory));
+}
+
 static void
 judge_warning(const struct program *p, struct str line)
 {
 	const char *text = text_of(STR_FMT, STR_ARG(line));
 
-	if (was_cut_off[p->server->index] && has_lost_memory && strstr(text, "Detected orphaned stream") != NULL)
+	if (may_keep_orphan(p->server) && strstr(text, "Detected orphaned stream") != NULL)
 		orphans_delete(p->server, &stream);
 	if (strstr(text, "has lost its messages") != NULL)
 		has_other_history[p->server->index] = has_lost_memory && strstr(text, "its history") != NULL;
