@@ -217,6 +217,95 @@ delete_without_space(void)
 	(void)state_soon("LARGE", "10059");
 }
 
+static void
+reload_with_jetstream(bool enabled)
+{
+	server_limits(servers, DRILL_ACCOUNT)->enabled = enabled;
+	server_reload(servers);
+}
+
+/* natsd-front gives a new id to an account that is added again. */
+static void
+add_account_again(void)
+{
+	struct account_table *table = account_table_attach(servers->accounts, true, NULL);
+	uint32_t id = account_table_add(table, str_of(account_name(DRILL_ACCOUNT)), NULL);
+
+	confirm(id != 0, "an account can be added again");
+	account_table_detach(table);
+	drill.user = client_new("returned", id);
+	reload_with_jetstream(true);
+}
+
+static bool
+is_making_segment(void)
+{
+	glob_t found = { .gl_pathc = 0 };
+	bool exists = glob(js_path(servers, "journal/*.new"), 0, NULL, &found) == 0; /* NOLINT(concurrency-mt-unsafe) */
+
+	globfree(&found);
+	return (exists);
+}
+
+/*
+ * Leaves the journal without a spare segment, and with a commit that hangs.  Requests then wait for room, and the first of them is
+ * still applied if that commit fails.  The journal needs a new spare because a failed write has cost it a segment.
+ */
+static void
+hang_commit_without_spare(void)
+{
+	struct disk_faults *faults = disk_faults_of(&servers->programs[JS]);
+	struct request *publish;
+
+	fail_on(0, FAIL_WRITES);
+	publish = send_as(drill.user, "OTHER.a", "", "p1");
+	await_log("journal~cannot~be~written");
+	*faults = (struct disk_faults){ .delay_ns = 100 * MS };
+	(void)expect_next(publish, "'seq':1");
+	for (int64_t deadline = now() + RECOVERY_NS; !is_making_segment(); fiber_sleep(10 * MS))
+		confirm(now() < deadline, "the journal makes a spare segment");
+	*faults = (struct disk_faults){ .delay_ns = 2 * SECONDS, .failing = FAIL_SYNCS, .percent = 100 };
+	expect_none(publish = send_as(drill.user, "OTHER.a", "", "p2"), 10 * MS);
+	expect_none(send_as(drill.user, "OTHER.a", "", "p3"), 200 * MS); /* meanwhile the spare's sync fails */
+	faults->failing = 0;
+	(void)expect_next(publish, "'seq':2");
+	faults->hung = true;
+}
+
+/* An acknowledgement that the journal cannot take outlives the unloading of its account, also if the account returns meanwhile. */
+static void
+unload_with_failing_journal(bool returns_early)
+{
+	const struct reply *delivery;
+	struct request *ack;
+
+	stage_clear();
+	drill.log = "";
+	start_on_volume(32 * MIB);
+	create("X", "");
+	create("OTHER", "");
+	add_consumer("X", "C", "");
+	put("X.a", "", 1);
+	delivery = next("X", "C", 1);
+	await_checkpoint();
+	hang_commit_without_spare();
+	expect_none(ack = send_as(drill.user, delivery->packet->reply.p, "", "+ACK"), 100 * MS);
+	fail_on(0, FAIL_WRITES | FAIL_SYNCS);
+	await_report(servers, QUERY_HEALTH, "journal~segment");
+	reload_with_jetstream(false);
+	expect_none(ack, STALE_NS);
+	if (returns_early) {
+		add_account_again();
+		expect_none(ack, STALE_NS);
+	}
+	fail_on(0, 0);
+	(void)expect_next(ack, "");
+	if (!returns_early)
+		reload_with_jetstream(true);
+	(void)api_soon("CONSUMER.INFO.X.C", "", "'ack_floor':{'consumer_seq':1,'stream_seq':1 'num_ack_pending':0,");
+	has("X", 1);
+}
+
 /* While another program takes every free byte, removals and expiry go on. */
 void
 use_up_journal(void)
@@ -243,4 +332,6 @@ use_up_journal(void)
 	(void)state_soon("X", "'messages':15,");
 	(void)state_soon("AGED", "'messages':0,");
 	delete_without_space();
+	unload_with_failing_journal(false);
+	unload_with_failing_journal(true);
 }
