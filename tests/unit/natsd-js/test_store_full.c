@@ -318,6 +318,35 @@ START_TEST(an_exceeded_quota_is_a_full_disk)
 }
 END_TEST
 
+/* The reserve cannot grow for a large state file.  That file is gone before the quota is raised, and another comes much later. */
+START_TEST(an_old_refusal_of_the_reserve_is_forgotten)
+{
+	struct disk *d = disk_memory(CAPACITY);
+	struct disk_ops ops = *d->ops;
+	struct full x;
+
+	ops.space = ample_space;
+	d->ops = &ops;
+	start(&x, d);
+	space_count_states(x.store, CAPACITY);
+	turns(&x, SECOND);
+	ck_assert(store_is_full(x.store));
+	space_count_states(x.store, 0);
+	turns(&x, SECOND);
+	ck_assert(!store_is_full(x.store));
+	disk_memory_set_capacity(d, 4 * CAPACITY);
+	space_count_states(x.store, CAPACITY);
+	for (unsigned i = 0; i < SECOND; i++) {
+		turns(&x, 1);
+		ck_assert(!store_is_full(x.store));
+	}
+	ck_assert_uint_gt(reserve_status(x.store->below).bytes, CAPACITY);
+	ck_assert(append(&x) == RESULT_OK);
+	store_abandon(x.store);
+	disk_free(d);
+}
+END_TEST
+
 /* ---- measurements while a checkpoint has both a file and its replacement ---- */
 
 enum copy { COPY_OF_BLOCK, COPY_OF_STATE, COPY_OF_IDS, COPY_KINDS };
@@ -424,6 +453,7 @@ END_TEST
 UNIT_MAIN("store_full",
     tcase_add_loop_test(tc, a_copy_does_not_exhaust_the_reserve, 0, COPY_KINDS);
     tcase_add_test(tc, an_exceeded_quota_is_a_full_disk);
+    tcase_add_test(tc, an_old_refusal_of_the_reserve_is_forgotten);
     tcase_add_test(tc, a_journal_of_two_segments_is_exhausted);
     tcase_add_test(tc, removals_and_state_go_on_faults_49);
     tcase_add_test(tc, space_comes_back_faults_50);
