@@ -357,6 +357,7 @@ place_assets(void)
 /* ---- more consumers than the catalog visits at once ---- */
 
 #define CONSUMERS 20u
+#define RESETS 50u /* so many short slices of replay end only after the stream has its leader again */
 
 static void
 compact_in_short_slices(struct options *o)
@@ -369,6 +370,25 @@ static void
 await_consumers(const char *words)
 {
 	(void)api_soon("CONSUMER.LIST.X", "", text_of("'total':%u, !'desired' !'missing' !'current':false %s", CONSUMERS, words));
+}
+
+/* The stream's leader learns of a reset only by replaying the consumer's log, and must then release what the reset has passed. */
+static void
+replay_reset(void)
+{
+	struct server *leader, *other;
+
+	create("Y", "'retention':'interest'," R3);
+	add_consumer("Y", "C", "");
+	put_row((struct row_of_puts){ "Y", 1, 3, 1, 0, false });
+	leader = leader_of("STREAM.INFO.Y");
+	lead_from("CONSUMER", "Y.C", other = other_than(leader, NULL));
+	client_connect(drill.user, other);
+	pace_of(leader->programs[JS].process)->paused_until = now() + 2 * SECONDS;
+	for (unsigned i = 0; i < RESETS; i++)
+		(void)api("CONSUMER.RESET.Y.C", "{'seq':3}", "'reset_seq':3");
+	crash(leader);
+	(void)state_soon("Y", "'messages':1, 'first_seq':3,");
 }
 
 void
@@ -390,6 +410,7 @@ host_many_consumers(void)
 	(void)admin_api_soon("ACCOUNT.PURGE.A", "", "");
 	for (struct server *s = servers; s < servers + 3; s++)
 		await_report(s, QUERY_TOTALS, "'streams':0, 'consumers':0,");
+	replay_reset();
 }
 
 /* ---- stores that do not name their server, as before 1.0.0 ---- */
