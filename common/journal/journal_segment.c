@@ -211,6 +211,8 @@ segment_forget(struct journal *j, struct segment *s)
 	segment_name(name, s->slot);
 	disk_close(j->disk, s->handle);
 	s->handle = -1;
+	s->state = SEGMENT_BROKEN;
+	s->last = 0;
 	/* One that stays is tried again; it holds nothing that counts. */
 	if (disk_unlink(j->disk, j->dir, name) != 0)
 		return;
@@ -652,8 +654,6 @@ segment_wipe_free(struct journal *j)
 			continue;
 		if (s == j->active)
 			j->active = NULL;
-		s->state = SEGMENT_BROKEN;
-		s->last = 0;
 		segment_forget(j, s);
 	}
 	segment_count_free(j);
@@ -689,8 +689,6 @@ forget_oversized(struct journal *j, bool shrinks)
 	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
 		if (s->state == SEGMENT_FREE && s->bytes > most &&
 		    (shrinks || s->bytes <= j->options.commit_bytes) && s != j->active) {
-			s->state = SEGMENT_BROKEN;
-			s->last = 0;
 			segment_forget(j, s);
 			segment_count_free(j);
 		}
@@ -702,8 +700,6 @@ segment_forget_surplus(struct journal *j)
 	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
 		if (s->state == SEGMENT_FREE && s != j->active && s->wipe == 0 && !j->no_room &&
 		    count_segments(j, 0, j->options.commit_bytes, true) > SPARE_SEGMENTS + 1) {
-			s->state = SEGMENT_BROKEN;
-			s->last = 0;
 			segment_forget(j, s);
 			segment_count_free(j);
 		}
