@@ -270,10 +270,11 @@ apply_config(struct replica *r, struct str text)
 	return (true);
 }
 
+/* A replay does not count as one on an empty copy, from which no limit can remove anything. */
 static void
 keep_replayed_config(struct replica *r, struct str config, uint64_t meta_index)
 {
-	if (!r->log.replaying || meta_index < r->log.configured)
+	if ((!r->log.replaying && stream_messages(r->stream->stored) > 0) || meta_index < r->log.configured)
 		return;
 	r->log.configured = meta_index;
 	r->log.replayed_config.len = 0;
@@ -286,7 +287,7 @@ note_end_replay(struct replica *r)
 	struct js_stream *s = r->stream;
 	struct str config = buf_str(&r->log.replayed_config);
 
-	if (config.n == 0 || r->log.replaying)
+	if (config.n == 0 || (r->log.replaying && r->log.replay_next <= stream_last_seq(s->stored)))
 		return (RESULT_OK);
 	if (js_stream_is_busy(s))
 		return (WAIT_STREAM);

@@ -187,39 +187,69 @@ def a_stream_that_is_deleted_while_a_new_server_lacks_its_account_leaves_no_orph
 	true("deletes its copy" in node.log(), "the copy is deleted")
 
 
-def lose_an_update_to_damage(c, is_repeated):
+def lose_an_update_to_damage(c, before, meanwhile):
+	"""Returns the follower, which has started again."""
 	c.js.stream(max_msgs=3)
-	c.js.fill(2)
+	if before:
+		c.js.fill(before)
 	c.agreed_state()
 	follower = c.others(c.leader())[0]
 	c.close_sessions()
 	follower.finish()
 	c.start(follower)
+	c.recover()
 	c.js.stream(verb="UPDATE", max_msgs=100, description="the update")
 	c.js.fill(1)
-	if is_repeated:
-		c.js.stream(verb="UPDATE", max_msgs=100, description="the update")
+	meanwhile(follower)
 	c.agreed_state()
 	c.close_sessions()
 	follower.finish()
 	true(follower.damage("natsd/streams/*/state", b"the update"), "the update is in the state file")
 	c.start(follower)
 	follower.wait_log("of its state file")
+	return follower
+
+
+def max_msgs_on(node):
+	return page(node, "jsz?acc=A&streams=1&config=1")["account_details"][0]["stream_detail"][0]["config"]["max_msgs"]
+
+
+def takes_ten_more(c, follower, messages):
 	c.js.fill(10)
-	becomes(lambda: follower.copy_of()["last_seq"], 13, PATIENCE)
-	equal(page(follower, "jsz?acc=A&streams=1&config=1")["account_details"][0]["stream_detail"][0]["config"]["max_msgs"], 100)
-	equal(c.agreed_state()["messages"], 13)
+	equal(c.agreed_state()["messages"], messages)
+	equal(max_msgs_on(follower), 100)
 
 
 @case()
 def a_follower_that_loses_an_update_to_damage_does_not_keep_the_old_limits(c):
-	lose_an_update_to_damage(c, is_repeated=False)
+	takes_ten_more(c, lose_an_update_to_damage(c, 2, lambda _: None), 13)
 
 
 @case()
 def a_follower_that_loses_an_update_that_was_repeated_does_not_keep_the_old_limits(c):
 	"""The repetition renews the assignment, and adds nothing to the stream's log."""
-	lose_an_update_to_damage(c, is_repeated=True)
+	takes_ten_more(c, lose_an_update_to_damage(c, 2, lambda _: c.js.stream(verb="UPDATE", max_msgs=100, description="the update")), 13)
+
+
+@case()
+def a_follower_that_loses_an_update_and_is_empty_does_not_keep_the_old_limits(c):
+	def purge_and_restart(follower):
+		c.js.api("STREAM.PURGE.S")
+		c.agreed_state()
+		c.close_sessions()
+		follower.finish()
+		c.start(follower)
+		c.recover()
+		c.js.fill(1)
+		c.js.api("STREAM.PURGE.S")
+
+	takes_ten_more(c, lose_an_update_to_damage(c, 0, purge_and_restart), 10)
+
+
+@case()
+def a_follower_that_loses_an_update_before_a_purge_past_the_end_gets_it_back_while_idle(c):
+	follower = lose_an_update_to_damage(c, 2, lambda _: c.js.api("STREAM.PURGE.S", {"seq": 50}))
+	becomes(lambda: max_msgs_on(follower), 100, PATIENCE)
 
 
 @case()
