@@ -484,6 +484,35 @@ START_TEST(shrinking_on_a_full_disk_keeps_the_spares)
 }
 END_TEST
 
+/* Growth closes the spares that are too small.  They would fit again once the journal has shrunk. */
+START_TEST(a_spare_that_could_not_be_removed_is_not_used)
+{
+	const struct fault_plan no_removal = { .what = FAULT_ERROR, .error = EIO, .kinds = 1u << DISK_CALL_UNLINK, .nth = 1 + (uint64_t)_i,
+		.for_good = true };
+	struct disk *below = any_disk(1 << 24), *d = disk_faulty(below);
+	struct found f;
+	struct journal *j = open_journal(d, &growing, &f);
+	struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+	uint32_t n = 0;
+
+	commit_record(j, w, n++);
+	disk_faulty_plan(d, &no_removal);
+	while (!disk_faulty_hit(d))
+		commit_record(j, w, n++);
+	for (int quiet_periods = 0; quiet_periods < 2; quiet_periods++) {
+		journal_trim(j);
+		run_all(j);
+	}
+	disk_faulty_plan(d, &(struct fault_plan){ .nth = 0 });
+	for (uint32_t end = n + 100; n < end; n++)
+		commit_record(j, w, n);
+	ck_assert_uint_eq(journal_faults(j), 0);
+	journal_free(j);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
 /* ---- damage ---- */
 
 #define DAMAGE_RECORDS 24u
@@ -698,6 +727,7 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, a_damaged_segment_is_reported_until_its_commits_are_released, 0, 2);
 	tcase_add_test(tc, broken_segments_leave_room_for_the_commits_in_flight);
 	tcase_add_loop_test(tc, growth_on_a_full_disk_fails_no_commit, 0, 6);
+	tcase_add_loop_test(tc, a_spare_that_could_not_be_removed_is_not_used, 0, 6);
 	tcase_add_test(tc, shrinking_on_a_full_disk_keeps_the_spares);
 	unit_rows(tc, every_call_fails_once, faults);
 	if (!store_is_coded())
