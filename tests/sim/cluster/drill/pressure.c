@@ -63,6 +63,13 @@ stream_bytes(void)
 	return (volume_usage(&servers->programs[JS], "streams", &example));
 }
 
+/* The size alone does not tell, since blocks of removed messages go too. */
+static bool
+has_shed_ids(int64_t bytes_before)
+{
+	return (strstr(drill.log, "is shortened") != NULL && stream_bytes() <= bytes_before - IDS);
+}
+
 /* A full disk costs the oldest ids of removed messages, and no message.  In the second form the first message stays, and so must its id. */
 void
 shed_ids(void)
@@ -82,7 +89,7 @@ shed_ids(void)
 	}
 	repeat_id(2, "'seq':2, duplicate");
 	*free_bytes = SCARCE_BYTES;
-	for (int64_t before = stream_bytes(); stream_bytes() > before - IDS && *free_bytes > STEP_BYTES; seq++) {
+	for (int64_t before = stream_bytes(); !has_shed_ids(before) && *free_bytes > STEP_BYTES; seq++) {
 		*free_bytes -= STEP_BYTES;
 		fiber_sleep(60 * MS);
 		put_row((struct row_of_puts){ "X", seq, 1, 1, 0, true });
