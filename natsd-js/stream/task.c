@@ -18,9 +18,6 @@
  * With more consumers, even a short stream is purged in slices, since each is told of each message.
  */
 #define PURGE_CONSUMERS 32u
-/* A queued scan for unneeded messages is extended to a message at most this many sequences past its
- * end. */
-#define SWEEP_GAP_MAX 4096u
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored size of a task, without its strings */
 #define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
@@ -227,7 +224,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 
 /* ---- the stored list ---- */
 
-static size_t
+size_t
 task_bytes(const struct task *t)
 {
 	const struct frame_msg *m = &t->request;
@@ -576,8 +573,8 @@ waits_for_earlier_task(const struct js_stream *s, const struct task *t)
 	return (!STAILQ_EMPTY(&s->tasks) && !filter_is_any(t->filter) && (t->kind == TASK_PURGE || t->kind == TASK_LIMITS));
 }
 
-static void
-start(struct js_stream *s, struct task *t)
+void
+task_start(struct js_stream *s, struct task *t)
 {
 	struct err err;
 	enum result r = s->hold.active || task_waits_for_batch(s) || waits_for_earlier_task(s, t) ? WAIT_STREAM :
@@ -591,7 +588,7 @@ start(struct js_stream *s, struct task *t)
 void
 task_purge(struct js_stream *s, const struct proposed_purge *what)
 {
-	start(s, &(struct task){ .kind = TASK_PURGE, .filter = what->filter, .seq = what->below,
+	task_start(s, &(struct task){ .kind = TASK_PURGE, .filter = what->filter, .seq = what->below,
 	    .keep = what->keep });
 }
 
@@ -602,84 +599,26 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 
 	/* Fast path: one slice nearly always finishes the work, and no task is needed. */
 	if (task_waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || task_limits_slice(s, subject, &err) != RESULT_OK)
-		start(s, &(struct task){ .kind = TASK_LIMITS,
+		task_start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? filter_only(*subject) : FILTER_ALL });
-}
-
-/* Whether task `queued` has yet to examine all messages that sweep `t` would. */
-static bool
-covers_sweep(const struct task *queued, const struct task *t)
-{
-	return (queued != NULL && queued->kind == t->kind && filter_is_any(queued->filter) && queued->seq <= t->seq &&
-	    queued->keep == 0);
-}
-
-/* Publishes wait for all sweeps, so those that many consumers ask for at once become one. */
-static void
-start_sweep(struct js_stream *s, struct task *t)
-{
-	struct task *first = STAILQ_FIRST(&s->tasks);
-
-	if (first == NULL && !steps_spent())
-		start(s, t);
-	else if (covers_sweep(first, t))
-		first->sweep.outdated = true;
-	else if (covers_sweep(s->newest_task, t))
-		s->newest_task->sweep.outdated = true;
-	else
-		task_enqueue(s, t);
-}
-
-void
-task_sweep(struct js_stream *s, struct filter filter, uint64_t from, bool unwanted)
-{
-	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .filter = filter,
-	    .seq = from });
-}
-
-void
-task_sweep_between(struct js_stream *s, uint64_t from, uint64_t below)
-{
-	start_sweep(s, &(struct task){ .kind = TASK_SWEEP, .seq = from, .keep = below });
-}
-
-void
-task_sweep_later(struct js_stream *s, uint64_t seq)
-{
-	if (!task_extend_sweep(s, seq))
-		task_enqueue(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
-}
-
-bool
-task_extend_sweep(struct js_stream *s, uint64_t seq)
-{
-	struct task *t = s->newest_task;
-
-	if (t == NULL || t->kind != TASK_SWEEP || t->keep == 0 || seq < t->seq || seq >= t->keep + SWEEP_GAP_MAX)
-		return (false);
-	if (seq >= t->keep) {
-		t->keep = seq + 1;
-		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
-	}
-	return (true);
 }
 
 void
 task_find_start(struct js_consumer *c)
 {
-	start(c->stream, &(struct task){ .kind = TASK_START, .filter.text = c->name });
+	task_start(c->stream, &(struct task){ .kind = TASK_START, .filter.text = c->name });
 }
 
 void
 task_finish_reset(struct js_consumer *c)
 {
-	start(c->stream, &(struct task){ .kind = TASK_RESET, .filter.text = c->name, .seq = c->id });
+	task_start(c->stream, &(struct task){ .kind = TASK_RESET, .filter.text = c->name, .seq = c->id });
 }
 
 void
 task_requeue(struct js_consumer *c)
 {
-	start(c->stream, &(struct task){ .kind = TASK_REQUEUE, .filter.text = c->name, .seq = c->id });
+	task_start(c->stream, &(struct task){ .kind = TASK_REQUEUE, .filter.text = c->name, .seq = c->id });
 }
 
 bool

@@ -1,5 +1,5 @@
 /*
- * What task.c, task_batch.c and task_blocked.c share.
+ * What task.c, task_batch.c, task_blocked.c and task_sweep.c share.
  */
 #ifndef NATSD_JS_STREAM_TASK_PRIV_H
 #define NATSD_JS_STREAM_TASK_PRIV_H
@@ -28,11 +28,15 @@ struct task {
 };
 
 /*
+ * task_start - runs the first slice if nothing comes before the task, and queues the rest.
  * task_enqueue - a copy of the task.
+ * task_bytes - the size of its stored form.
  * task_limits_slice - of one subject, or with NULL of all.
  * task_purge_ahead - within the slice of another task.  false: the rest of the purge is queued ahead of that.
  */
+void task_start(struct js_stream *, struct task *);
 void task_enqueue(struct js_stream *, const struct task *);
+size_t task_bytes(const struct task *);
 enum result task_limits_slice(struct js_stream *, const struct str *subject, struct err *);
 bool task_purge_ahead(struct js_stream *, struct filter, uint64_t below);
 
