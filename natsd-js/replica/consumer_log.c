@@ -415,8 +415,10 @@ apply_item(struct group *g, const struct log_item *item)
 	replica_track_logged(r, item);
 	if (r->ledger.started && !started)
 		consumer_start_is_logged(r);
-	if (r->ledger.replaying)
+	if (r->ledger.replaying) {
+		r->ledger.may_be_reset |= item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL && op == OP_RESET);
 		return (RESULT_OK);
+	}
 	if (item->type == ITEM_NORMAL && op == OP_DELIVERED)
 		retention_delivered(r->stream, &r->ledger.progress, from);
 	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL &&
@@ -444,15 +446,16 @@ apply(struct group *g, const struct log_item *item)
 	return (apply_item(g, item));
 }
 
-/* While its log is replayed, a consumer releases no message.  One that has passed no stored message has none to release. */
+/* While its log is replayed, a consumer releases no message.  One that has neither delivered nor been reset has none to release. */
 static void
 end_replay(struct replica *r)
 {
 	struct ledger *l = &r->ledger;
 
 	l->replaying = false;
-	if (l->started && (l->progress.next_seq > stream_first_seq(r->stream->stored) || r->stream->retention_waited))
+	if (l->progress.delivered.number > 0 || l->may_be_reset)
 		retention_review(r->stream);
+	l->may_be_reset = false;
 }
 
 static void
