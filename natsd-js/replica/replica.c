@@ -8,6 +8,7 @@
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 /* How long requests wait for this replica to become the leader again (DUTY_RESUME). */
 #define RESUME_NS	 (5 * NS_PER_S)
@@ -461,7 +462,7 @@ replica_group_changed(struct replica *r)
 	r->awaits_log = false;
 	replica_update_parking(r);
 	if (r->consumer == NULL)
-		retention_resume(r->stream);
+		task_resume_sweeps(r->stream);
 	replica_due(r, g->js->now + (r->step_down != STEP_DOWN_NONE ? 0 : 50 * NS_PER_MS));
 }
 
@@ -770,7 +771,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 		if (r->duty == DUTY_RESUME)
 			replica_set_duty(r, DUTY_LEAD);
 		lead_alone(r);
-		retention_resume(r->stream);
+		task_resume_sweeps(r->stream);
 	} else if (r->group.id == 0) {
 		if ((result = join(r, m, created, was_alone || r->duty != DUTY_FOLLOW)) != RESULT_OK)
 			return (result);

@@ -255,6 +255,7 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 		s->parked_with_account = a->requests.parked.taken + a->requests.parked.count;
 	STAILQ_INIT(&s->tasks);
 	STAILQ_INIT(&s->blocked_tasks);
+	STAILQ_INIT(&s->background_sweeps.list);
 	must(name_list_add(&a->streams, s->name, s));
 	stream_tell(stored, on_removal, s);
 	stream_set_outlook(stored, a->js->standalone ? LOSSES_FINAL : LOSSES_AWAIT_REPAIR); /* until its replica knows */

@@ -105,13 +105,6 @@ struct js_stream {
 	/* Interest or work queue retention may have kept messages that no consumer needs, for
 	 * example while not all consumers were known here.  The stream has to be scanned again. */
 	bool retention_waited;
-	/* A postponed scan that removes the messages which no consumer needs.  If `due`, it
-	 * continues at sequence `from` once the Raft proposal numbered `after_proposal` is
-	 * committed. */
-	struct {
-		bool due, unwanted;
-		uint64_t from, after_proposal;
-	} sweep;
 	/* When a consumer of an interest stream gives up its subjects, the messages that only it
 	 * needed are removed.  This is the number of the last Raft proposal for such removals. */
 	uint64_t withdrawal;
@@ -132,6 +125,12 @@ struct js_stream {
 	struct task *newest_task;  /* the task that the last removal has queued; may be NULL */
 	struct timer task_timer, unblock_timer;
 	struct dirty tasks_dirty;
+	/* Sweeps that go on between the stream's requests, and do not make it busy (task_sweep.c). */
+	struct {
+		struct task_list list;
+		struct timer timer;
+		uint64_t proposal; /* they wait until the Raft proposal with this number is applied */
+	} background_sweeps;
 	/* Bits for the features that the stream's stored state uses, and that an earlier release
 	 * may lack (api/stored_feature.h). */
 	unsigned labels;

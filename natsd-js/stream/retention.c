@@ -22,10 +22,16 @@ waits_for_consumers(struct js_stream *s)
 	return (waits);
 }
 
+bool
+retention_is_suspended(struct js_stream *s)
+{
+	return (s->config->retention != RETENTION_LIMITS && (!s->log->status(s).leads || waits_for_consumers(s)));
+}
+
 static bool
 may_remove(struct js_stream *s)
 {
-	return (s->config->retention != RETENTION_LIMITS && s->log->status(s).leads && !waits_for_consumers(s));
+	return (s->config->retention != RETENTION_LIMITS && !retention_is_suspended(s));
 }
 
 bool
@@ -90,6 +96,7 @@ struct inquiry {
 	const struct store_message *m;
 	uint64_t left;
 	enum demand found;
+	struct js_consumer *needed_by;
 };
 
 static bool
@@ -97,43 +104,47 @@ ask(void *arg, void *consumer)
 {
 	struct inquiry *q = arg;
 
-	if (q->left-- == 0)
+	if (q->left-- == 0) {
 		q->found = DEMAND_UNKNOWN;
-	else if (!has_finished(consumer, q->m))
+	} else if (!has_finished(consumer, q->m)) {
 		q->found = DEMAND_SOME;
+		q->needed_by = consumer;
+	}
 	return (q->found == DEMAND_NONE);
 }
 
 /* Consumers tend to finish in the order in which they are searched.  A sample of all spares most of them a task. */
-static enum demand
-ask_sample(const struct js_stream *s, const struct store_message *m)
+static void
+ask_sample(const struct js_stream *s, struct inquiry *q)
 {
 	uint64_t stride = 1 + s->consumers.count / consumers_at_once(s);
 
 	for (uint64_t i = 0; i < s->consumers.count; i += stride) {
 		steps_take(1);
-		if (needs(s->consumers.at[i].item, m))
-			return (DEMAND_SOME);
+		if (needs(s->consumers.at[i].item, q->m)) {
+			q->found = DEMAND_SOME;
+			q->needed_by = s->consumers.at[i].item;
+			return;
+		}
 	}
-	return (DEMAND_UNKNOWN);
 }
 
-static enum demand
+static struct inquiry
 demand_for(const struct js_stream *s, const struct store_message *m)
 {
-	struct inquiry q = { m, consumers_at_once(s), DEMAND_NONE };
+	struct inquiry q = { m, consumers_at_once(s), DEMAND_NONE, NULL };
 
 	STEPS_UNIT((void)filter_tree_match(&s->filters, m->subject, ask, &q));
 	if (q.found == DEMAND_UNKNOWN)
-		STEPS_UNIT(q.found = ask_sample(s, m));
-	return (q.found);
+		STEPS_UNIT(ask_sample(s, &q));
+	return (q);
 }
 
 /* What cannot be told at once is left to a task. */
 static bool
 is_needed(struct js_stream *s, const struct store_message *m)
 {
-	enum demand demand = demand_for(s, m);
+	enum demand demand = demand_for(s, m).found;
 
 	if (demand == DEMAND_UNKNOWN)
 		task_sweep_later(s, m->seq);
@@ -155,27 +166,6 @@ was_consumed(const struct js_stream *s, struct store_message *m)
 	return (!filter_tree_match(&s->filters, m->subject, may_have_passed_over, &m->seq));
 }
 
-/* A stream applies nothing while it has a task, so a task must not wait for the log. */
-static void
-postpone_sweep(struct js_stream *s, uint64_t from, bool unwanted)
-{
-	if (!s->sweep.due || from < s->sweep.from)
-		s->sweep.from = from;
-	if (!s->sweep.due)
-		s->sweep.after_proposal = s->log->status(s).proposed;
-	s->sweep.unwanted = unwanted || (s->sweep.due && s->sweep.unwanted);
-	s->sweep.due = true;
-}
-
-void
-retention_resume(struct js_stream *s)
-{
-	if (!s->sweep.due || !may_remove(s) || log_is_in_flight(s->log->status(s), s->sweep.after_proposal))
-		return;
-	s->sweep.due = false;
-	task_sweep(s, FILTER_ALL, s->sweep.from, s->sweep.unwanted);
-}
-
 /* The message is still there, so a task has to try again. */
 static bool
 is_left(enum result r)
@@ -194,14 +184,14 @@ retention_release(struct js_stream *s, uint64_t seq)
 		return;
 	if (s->consumers.count > 1 || s->log->assigned) {
 		if (is_left(r = STORE_TRY(stream_load(s->stored, seq, &m, &err))))
-			task_sweep(s, FILTER_ALL, seq, false);
+			task_sweep_later(s, seq);
 		if (r != RESULT_OK || is_needed(s, &m))
 			return;
 	}
 	if (!s->log->status(s).has_room)
-		postpone_sweep(s, seq, false);
+		task_postpone_sweep(s, seq);
 	else if (!lane_has_room(s->lane, 0) || is_left(retention_remove(s, seq)))
-		task_sweep(s, FILTER_ALL, seq, false);
+		task_sweep_later(s, seq);
 	js_stream_changed(s);
 }
 
@@ -236,7 +226,7 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 bool
 retention_is_withdrawing(const struct js_stream *s)
 {
-	bool sweeps = s->sweep.due || !STAILQ_EMPTY(&s->tasks);
+	bool sweeps = !STAILQ_EMPTY(&s->background_sweeps.list) || !STAILQ_EMPTY(&s->tasks);
 
 	return ((sweeps && s->js->now < s->withdrawal_until) || log_is_in_flight(s->log->status(s), s->withdrawal));
 }
@@ -270,8 +260,8 @@ retention_review(struct js_stream *s)
 	if (interest && s->consumers.count == 0)
 		remove_all(s);
 	else
-		task_sweep(s, FILTER_ALL, 0, interest && waited);
-	retention_resume(s);
+		task_sweep_review(s, interest && waited);
+	task_resume_sweeps(s);
 }
 
 static uint64_t
@@ -304,28 +294,34 @@ find_frontier(const struct js_stream *s, struct sweep_progress *p)
 	return (RESULT_OK);
 }
 
-/* RESULT_NONE: no consumer needs the message. */
+void
+retention_end_inquiry(struct sweep_progress *p)
+{
+	p->asked_for = 0;
+	walk_reset(&p->asking);
+}
+
+/* RESULT_NONE: no consumer needs the message.  A backlog mostly belongs to one consumer, so the one that
+ * needed the previous message is asked first. */
 static enum result
 demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const struct store_message *m)
 {
-	struct js_consumer *c;
-	enum demand demand;
+	struct inquiry q;
 
+	if (p->needed_by != NULL && needs(p->needed_by, m))
+		return (RESULT_OK);
 	if (p->asked_for != m->seq) {
-		if ((demand = demand_for(s, m)) != DEMAND_UNKNOWN)
-			return (demand == DEMAND_SOME ? RESULT_OK : RESULT_NONE);
+		q = demand_for(s, m);
+		p->needed_by = q.needed_by;
+		if (q.found != DEMAND_UNKNOWN)
+			return (q.found == DEMAND_SOME ? RESULT_OK : RESULT_NONE);
 		p->asked_for = m->seq;
 		walk_reset(&p->asking);
 	}
-	while ((c = walk_next(&p->asking, &s->consumers)) != NULL) {
-		if (needs(c, m)) {
-			name_walk_repeat(p->asking);
-			return (RESULT_OK);
-		}
+	while ((p->needed_by = walk_next(&p->asking, &s->consumers)) != NULL && !needs(p->needed_by, m))
 		if (steps_spent())
 			return (RESULT_AGAIN);
-	}
-	return (RESULT_NONE);
+	return (p->needed_by != NULL ? RESULT_OK : RESULT_NONE);
 }
 
 static enum result
@@ -347,26 +343,23 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 	uint64_t proposed = s->log->status(s).proposed;
 	struct store_message m;
 
-	if (stream_is_replicated(s) && *seq < end && (s->sweep.due || !s->log->status(s).has_room)) {
-		postpone_sweep(s, *seq, unwanted);
-		end = 0;
-	}
+	if (*seq < end && !s->log->status(s).has_room)
+		return (WAIT_PEER);
+	p->needed_by = NULL;
 	for (unsigned n = 0; r == RESULT_OK && *seq < end; n++) {
-		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
+		if (n == SWEEP_SLICE || (n > 0 && steps_spent()))
 			r = RESULT_AGAIN;
-		else
+		else if ((r = lane_room(s->lane, 0)) == RESULT_OK)
 			r = STORE_TRY(stream_next_surviving(p->search, *seq, &m, err));
 		if (r == RESULT_OK)
 			r = sweep_one(s, p, &m, unwanted, err);
-		if (r == RESULT_OK)
+		if (r == RESULT_OK) {
 			*seq = m.seq + 1;
+			retention_end_inquiry(p);
+		}
 	}
 	if (s->js->now < s->withdrawal_until && s->log->status(s).proposed > proposed)
 		s->withdrawal = s->log->status(s).proposed;
-	if (is_unfinished(r) && s->log->status(s).proposed > proposed) {
-		postpone_sweep(s, *seq, unwanted);
-		return (RESULT_OK);
-	}
 	return (r == RESULT_NONE || r == RESULT_DAMAGED ? RESULT_OK : r); /* a whole copy takes over, and sweeps */
 }
 

@@ -25,12 +25,12 @@ void retention_delivered(struct js_stream *, const struct progress *, uint64_t f
  * retention_remove - proposes that, or removes the message of a stream without a log.
  * retention_arrived - the leader has stored a message, with which consumers may have finished.
  * retention_review - it may have missed removals.
- * retention_resume - the log has applied proposals, for which a sweep may have waited.
+ * retention_is_suspended - this server is not the leader or lacks consumers, so removals must wait.
  */
 enum result retention_remove(struct js_stream *, uint64_t seq);
 void retention_arrived(struct js_stream *, struct store_message *);
 void retention_review(struct js_stream *);
-void retention_resume(struct js_stream *);
+bool retention_is_suspended(struct js_stream *);
 
 /* retention_withdrawn - a consumer with these filters, which needed nothing below `from`, was
  * deleted, updated or reset.  retention_changed - the stream's policy was updated. */
@@ -45,11 +45,16 @@ struct sweep_progress { /* zeroed at first, but for the search */
 	uint64_t asked_for;
 	bool has_frontier;
 	struct name_walk *searching, *asking; /* for the frontier; whether that sequence is needed */
+	struct js_consumer *needed_by; /* of the previous message; valid only within a slice */
 };
 
 /* retention_sweep - one slice of a task: removes what the search finds from *seq up to `below` and is
- * not needed.  unwanted: also what no consumer's filter matches.  Unfinished, it goes on at *seq. */
+ * not needed.  unwanted: also what no consumer's filter matches.  Unfinished, it goes on at *seq.
+ * WAIT_PEER: the Raft log has no room. */
 enum result retention_sweep(struct js_stream *, struct sweep_progress *, uint64_t *seq, uint64_t below,
     bool unwanted, struct err *);
+
+/* retention_end_inquiry - forgets which consumers were asked about the next message, since they may change. */
+void retention_end_inquiry(struct sweep_progress *);
 
 #endif

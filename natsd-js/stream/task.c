@@ -79,9 +79,8 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	return (r);
 }
 
-/* Frees a task's cursors and cached searches.  The task can continue without them. */
-static void
-drop_progress(struct task *t)
+void
+task_drop_progress(struct task *t)
 {
 	walk_reset(&t->followers.walk);
 	walk_reset(&t->sweep.searching);
@@ -114,7 +113,7 @@ task_purge_ahead(struct js_stream *s, struct filter filter, uint64_t below)
 	struct err err;
 	enum result r = purge_slice(s, &t, &err);
 
-	drop_progress(&t);
+	task_drop_progress(&t);
 	if (r != RESULT_OK)
 		task_enqueue(s, &t);
 	return (r == RESULT_OK);
@@ -155,15 +154,6 @@ all_limits_slice(struct js_stream *s, struct task *t, struct err *err)
 			name_walk_repeat(t->followers.walk);
 	}
 	return (r);
-}
-
-static enum result
-sweep_slice(struct js_stream *s, struct task *t, struct err *err)
-{
-	if (t->sweep.search == NULL)
-		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
-	return (retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
-	    t->kind == TASK_SWEEP_UNWANTED, err));
 }
 
 static enum result
@@ -208,7 +198,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 		return (t->filter.exact ? task_limits_slice(s, &t->filter.text, err) : all_limits_slice(s, t, err));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
-		return (sweep_slice(s, t, err));
+		return (task_sweep_slice(s, t, err));
 	case TASK_START:
 		return (start_slice(s, t));
 	case TASK_RESET:
@@ -311,7 +301,7 @@ tasks_purge_bytes(const struct proposed_message *pm)
 static bool
 has_general_form(const struct task *t)
 {
-	return ((t->kind == TASK_LIMITS || t->kind == TASK_SWEEP || t->kind == TASK_SWEEP_UNWANTED) && t->request.subject.n == 0);
+	return ((t->kind == TASK_LIMITS || task_is_sweep(t)) && t->request.subject.n == 0);
 }
 
 static void
@@ -356,9 +346,18 @@ flush_tasks(struct dirty *d)
 	value->len = 0;
 	features = encode_list(value, &s->blocked_tasks, s->lane->epoch);
 	features |= encode_list(value, &s->tasks, s->lane->epoch);
+	if (!stream_is_replicated(s)) /* each new leader sweeps anyway */
+		features |= encode_list(value, &s->background_sweeps.list, s->lane->epoch);
 	if (js_stream_flush_label(s, features, true) != RESULT_OK || js_stream_flush(s, TASKS_KEY, buf_str(value)) != RESULT_OK)
 		return (WAIT_ROOM);
 	return (js_stream_flush_label(s, STORED_CONSUMER_TASK & ~features, false));
+}
+
+void
+task_changed(struct js_stream *s, const struct task *t)
+{
+	s->tasks_dirty.flush = flush_tasks;
+	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 }
 
 enum result
@@ -399,6 +398,14 @@ write_outcome(struct api_call *c, void *arg)
 	return (0);
 }
 
+void
+task_free(struct task *t)
+{
+	task_drop_progress(t);
+	arena_free(&t->memory);
+	free(t);
+}
+
 static void
 drop_first(struct js_stream *s)
 {
@@ -407,14 +414,12 @@ drop_first(struct js_stream *s)
 	STAILQ_REMOVE_HEAD(&s->tasks, link);
 	if (s->newest_task == t)
 		s->newest_task = NULL;
-	drop_progress(t);
+	task_free(t);
 	js_signal(s->js, WAIT_STREAM);
-	arena_free(&t->memory);
-	free(t);
 }
 
-static void
-report(struct js_stream *s, const struct task *t, const char *failure)
+void
+task_report(struct js_stream *s, const struct task *t, const char *failure)
 {
 	struct request rq = { .js = s->js, .account = s->account, .lane = s->lane, .msg = t->request };
 
@@ -445,7 +450,7 @@ block_first(struct js_stream *s)
 {
 	struct task *t = STAILQ_FIRST(&s->tasks);
 
-	if (task_joins_blocked(s, t)) {
+	if (task_joins_sweep(STAILQ_FIRST(&s->blocked_tasks), t)) {
 		drop_first(s);
 		return;
 	}
@@ -453,7 +458,7 @@ block_first(struct js_stream *s)
 	STAILQ_INSERT_TAIL(&s->blocked_tasks, t, link);
 	if (s->newest_task == t)
 		s->newest_task = NULL;
-	drop_progress(t);
+	task_drop_progress(t);
 	js_signal(s->js, WAIT_STREAM);
 	s->unblock_timer.fire = on_unblock;
 	timer_advance(&s->lane->background, &s->unblock_timer, s->js->now + BLOCKED_NS);
@@ -469,12 +474,12 @@ run_first_task_slice(struct js_stream *s)
 
 	if (!is_unfinished(r) || (t->kind != TASK_ERASE && t->kind != TASK_START)) {
 		js_stream_changed(s);
-		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
+		task_changed(s, t);
 	}
 	if (r != RESULT_OK && !is_unfinished(r) && task_outlasts(s, t, &err)) {
 		block_first(s);
 	} else if (!is_unfinished(r)) {
-		report(s, t, r == RESULT_OK ? NULL : err.text);
+		task_report(s, t, r == RESULT_OK ? NULL : err.text);
 		drop_first(s);
 	}
 	return (is_unfinished(r) ? r : RESULT_OK);
@@ -542,8 +547,8 @@ keep_request(struct task *t, struct frame_msg m)
 	t->request.tail.client = must_copy(&t->memory, m.tail.client);
 }
 
-void
-task_enqueue(struct js_stream *s, const struct task *from)
+struct task *
+task_copy(const struct js_stream *s, const struct task *from)
 {
 	struct task *t = must_alloc(sizeof(*t));
 
@@ -551,6 +556,14 @@ task_enqueue(struct js_stream *s, const struct task *from)
 	t->queued_at = s->js->now;
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
+	return (t);
+}
+
+void
+task_enqueue(struct js_stream *s, const struct task *from)
+{
+	struct task *t = task_copy(s, from);
+
 	/* A purge caused by a Nats-Rollup header in an atomic batch goes first.  Otherwise the
 	 * stream's limits would still count the superseded messages, and remove others
 	 * needlessly. */
@@ -560,9 +573,8 @@ task_enqueue(struct js_stream *s, const struct task *from)
 		STAILQ_INSERT_TAIL(&s->tasks, t, link);
 	s->newest_task = t;
 	s->task_timer.fire = on_timer;
-	s->tasks_dirty.flush = flush_tasks;
 	timer_advance(&s->lane->background, &s->task_timer, s->js->now);
-	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
+	task_changed(s, t);
 }
 
 /* Removals by subject queue behind earlier tasks, so that every replica makes them in the same
@@ -580,7 +592,7 @@ task_start(struct js_stream *s, struct task *t)
 	enum result r = s->hold.active || task_waits_for_batch(s) || waits_for_earlier_task(s, t) ? WAIT_STREAM :
 	    slice(s, t, &err);
 
-	drop_progress(t);
+	task_drop_progress(t);
 	if (r != RESULT_OK)
 		task_enqueue(s, t);
 }
@@ -668,7 +680,9 @@ tasks_drop_filter(struct js_stream *s)
 	struct task *t;
 
 	STAILQ_FOREACH(t, &s->tasks, link)
-		drop_progress(t);
+		task_drop_progress(t);
+	STAILQ_FOREACH(t, &s->background_sweeps.list, link)
+		task_drop_progress(t);
 }
 
 void
@@ -676,7 +690,9 @@ tasks_free(struct js_stream *s)
 {
 	timer_stop(&s->lane->background, &s->task_timer);
 	timer_stop(&s->lane->background, &s->unblock_timer);
+	timer_stop(&s->lane->background, &s->background_sweeps.timer);
 	lane_clean(s->lane, &s->tasks_dirty);
+	STAILQ_CONCAT(&s->tasks, &s->background_sweeps.list);
 	STAILQ_CONCAT(&s->tasks, &s->blocked_tasks);
 	while (!STAILQ_EMPTY(&s->tasks))
 		drop_first(s);
@@ -700,7 +716,7 @@ purge_record(struct proposal *p, struct api_failure *why)
 
 	p->stream->newest_task = NULL;
 	r = purge_slice(p->stream, &t, &err);
-	drop_progress(&t);
+	task_drop_progress(&t);
 	p->purge.purged = t.purged;
 	p->purge.unfinished = r != RESULT_OK;
 	if (r != RESULT_OK && !is_unfinished(r) && t.purged == 0 && !p->committed)

@@ -6,6 +6,7 @@
  *
  * Most tasks finish at once.  The rest of a long one is stored with the stream and done in slices,
  * so it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
+ * Only a long sweep lets its own stream go on as well (task_sweep.c).
  */
 #ifndef NATSD_JS_STREAM_TASK_H
 #define NATSD_JS_STREAM_TASK_H
@@ -16,8 +17,6 @@ void task_purge(struct js_stream *, const struct proposed_purge *);
 /* task_enforce_limits - removes messages beyond the stream's limits.  A NULL subject checks all
  * subjects. */
 void task_enforce_limits(struct js_stream *, const struct str *subject);
-void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
-void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
 /* task_covers_message - whether background tasks will apply this message's Nats-Rollup header and
  * the stream's limits, so that the caller must not.  That happens only within an atomic batch; the
@@ -26,12 +25,22 @@ bool task_covers_message(struct js_stream *, uint64_t seq);
 
 /*
  * A sweep removes the messages that no consumer needs any more.
+ * task_sweep - for a client's request.  unwanted: it also removes what no consumer's filter matches.
+ * task_sweep_review - of the whole stream, for no request: only its first slice makes the stream busy.
+ * task_sweep_between - of the sequences from `from` up to `below`.
  * task_sweep_later - queues a sweep of one message.  Nothing is done at once, because the caller
  *	may be unable to pause.
  * task_extend_sweep - true: the newest task is a sweep that ended near `seq`, and now includes it.
+ * task_postpone_sweep - a sweep of one message in the background, for a Raft log that has no room.
+ * task_resume_sweeps - background sweeps may have waited for the Raft log, or for the right to remove.
  */
+void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
+void task_sweep_review(struct js_stream *, bool unwanted);
+void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 void task_sweep_later(struct js_stream *, uint64_t seq);
 bool task_extend_sweep(struct js_stream *, uint64_t seq);
+void task_postpone_sweep(struct js_stream *, uint64_t seq);
+void task_resume_sweeps(struct js_stream *);
 
 /* task_find_start - searches for a new consumer's first message, and keeps the stream unchanged
  * meanwhile. */

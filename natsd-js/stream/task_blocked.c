@@ -41,12 +41,6 @@ removal_await_disk(const struct js_stream *s)
 }
 
 static bool
-is_sweep(const struct task *t)
-{
-	return (t->kind == TASK_SWEEP || t->kind == TASK_SWEEP_UNWANTED);
-}
-
-static bool
 purges(const struct task *t)
 {
 	return (t->kind == TASK_PURGE || t->kind == TASK_ROLL_UPS);
@@ -58,24 +52,7 @@ task_outlasts(const struct js_stream *s, const struct task *t, const struct err 
 	/* A client's purge that has changed nothing anywhere can still be refused. */
 	if (t->kind == TASK_PURGE && t->purged == 0 && t->request.subject.n > 0 && !stream_is_replicated(s))
 		return (false);
-	return ((purges(t) || t->kind == TASK_LIMITS || is_sweep(t)) && removal_may_succeed_later(s, err));
-}
-
-bool
-task_joins_blocked(struct js_stream *s, const struct task *t)
-{
-	struct task *blocked;
-
-	if (!is_sweep(t) || t->request.subject.n > 0)
-		return (false);
-	STAILQ_FOREACH(blocked, &s->blocked_tasks, link) {
-		if (blocked->kind != t->kind || !str_eq(blocked->filter.text, t->filter.text) || (blocked->keep == 0) != (t->keep == 0))
-			continue;
-		blocked->seq = MIN(blocked->seq, t->seq);
-		blocked->keep = MAX(blocked->keep, t->keep);
-		return (true);
-	}
-	return (false);
+	return ((purges(t) || t->kind == TASK_LIMITS || task_is_sweep(t)) && removal_may_succeed_later(s, err));
 }
 
 static bool

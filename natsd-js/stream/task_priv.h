@@ -20,6 +20,7 @@ struct task {
 	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery; a batch: from it;
 			* an erasure: its message */
 	uint64_t purged;
+	uint64_t slices; /* a sweep: how many have run; not stored */
 	bool overtakes; /* it joins the queue at its head; not stored */
 	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
@@ -27,15 +28,30 @@ struct task {
 	struct arena memory;
 };
 
+static inline bool
+task_is_sweep(const struct task *t)
+{
+	return (t->kind == TASK_SWEEP || t->kind == TASK_SWEEP_UNWANTED);
+}
+
 /*
  * task_start - runs the first slice if nothing comes before the task, and queues the rest.
  * task_enqueue - a copy of the task.
+ * task_copy - of a task, with its strings.
+ * task_drop_progress - frees its cursors and cached searches.  The task can continue without them.
+ * task_changed - stores the stream's lists of tasks with the next commit.
+ * task_report - logs the failure of a task that has ended, if any, and replies to its request.
  * task_bytes - the size of its stored form.
  * task_limits_slice - of one subject, or with NULL of all.
  * task_purge_ahead - within the slice of another task.  false: the rest of the purge is queued ahead of that.
  */
 void task_start(struct js_stream *, struct task *);
 void task_enqueue(struct js_stream *, const struct task *);
+struct task *task_copy(const struct js_stream *, const struct task *);
+void task_drop_progress(struct task *);
+void task_changed(struct js_stream *, const struct task *);
+void task_report(struct js_stream *, const struct task *, const char *failure);
+void task_free(struct task *);
 size_t task_bytes(const struct task *);
 enum result task_limits_slice(struct js_stream *, const struct str *subject, struct err *);
 bool task_purge_ahead(struct js_stream *, struct filter, uint64_t below);
@@ -48,7 +64,11 @@ enum result task_batch_slice(struct js_stream *, struct task *, struct err *);
 /* task_outlasts - the task has failed with this error, and has to be tried again. */
 bool task_outlasts(const struct js_stream *, const struct task *, const struct err *);
 
-/* task_joins_blocked - true: the task is a sweep, and a blocked sweep now covers its messages too. */
-bool task_joins_blocked(struct js_stream *, const struct task *);
+/*
+ * task_sweep_slice - of a sweep that makes the stream busy.  RESULT_OK also if the rest goes on in the background.
+ * task_joins_sweep - true: the task is a sweep, and `list` or a task behind it now covers its messages too.
+ */
+enum result task_sweep_slice(struct js_stream *, struct task *, struct err *);
+bool task_joins_sweep(struct task *list, const struct task *);
 
 #endif

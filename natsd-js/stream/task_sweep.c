@@ -1,14 +1,160 @@
 /*
- * Requests for a sweep, the task that removes the messages that no consumer needs.  Publishes wait for
- * all of a stream's tasks, so a request joins a queued sweep where it can.
+ * The sweep is the task that removes the messages that no consumer needs.
+ *
+ * Like any task it begins by making its stream busy, so that a request sees the removals of the one
+ * before it.  But a sweep may examine millions of messages, and is correct whatever happens between
+ * two of them.  So a long one moves to the background, where its slices alternate with the stream's
+ * requests.  On a replicated stream it does so after one slice, because a busy replica applies nothing.
  */
 #include "config.h"
+
+#include <sys/param.h>
 
 #include "natsd-js/stream/task_priv.h"
 
 /* A queued scan for unneeded messages is extended to a message at most this many sequences past its
  * end. */
 #define SWEEP_GAP_MAX 4096u
+/* The slices for which a sweep keeps a stream without peers busy: about half a second. */
+#define FOREGROUND_SLICES 500u
+
+/* ---- one slice ---- */
+
+static enum result
+examine(struct js_stream *s, struct task *t, struct err *err)
+{
+	uint64_t proposed = s->log->status(s).proposed;
+	enum result r;
+
+	if (t->sweep.search == NULL)
+		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
+	r = retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
+	    t->kind == TASK_SWEEP_UNWANTED, err);
+	t->slices++;
+	if (is_unfinished(r) && s->log->status(s).proposed > proposed)
+		s->background_sweeps.proposal = s->log->status(s).proposed;
+	return (r);
+}
+
+/* Whether a slice that began at `from` was too short to ask all consumers about its first message.  The
+ * stream must be busy until the rest are asked, or a consumer that is created meanwhile could be missed. */
+static bool
+is_amid_inquiry(const struct task *t, uint64_t from, enum result r)
+{
+	return (r == RESULT_AGAIN && t->seq == from && t->sweep.asking != NULL);
+}
+
+/* Until its removals are applied, another sweep would propose the same ones. */
+static bool
+awaits_removals(const struct js_stream *s)
+{
+	return (log_is_in_flight(s->log->status(s), s->background_sweeps.proposal));
+}
+
+/* ---- the background ---- */
+
+bool
+task_joins_sweep(struct task *list, const struct task *t)
+{
+	if (!task_is_sweep(t) || t->request.subject.n > 0)
+		return (false);
+	for (struct task *other = list; other != NULL; other = STAILQ_NEXT(other, link)) {
+		if (other->kind != t->kind || !str_eq(other->filter.text, t->filter.text) || (other->keep == 0) != (t->keep == 0))
+			continue;
+		other->seq = MIN(other->seq, t->seq);
+		other->keep = MAX(other->keep, t->keep);
+		return (true);
+	}
+	return (false);
+}
+
+/* The first sweep may have begun, and is joined by none: it would start over and might never end.  A
+ * replicated stream drops the filter, which keeps the list short however many requests arrive. */
+static void
+postpone(struct js_stream *s, const struct task *t)
+{
+	struct task *first = STAILQ_FIRST(&s->background_sweeps.list);
+	struct task rest = { .kind = t->kind, .filter = stream_is_replicated(s) ? FILTER_ALL : t->filter, .seq = t->seq,
+		.keep = t->keep };
+
+	if (first == NULL || !task_joins_sweep(STAILQ_NEXT(first, link), &rest)) {
+		struct task *copy = task_copy(s, &rest);
+
+		STAILQ_INSERT_TAIL(&s->background_sweeps.list, copy, link);
+	}
+	if (!stream_is_replicated(s))
+		task_changed(s, &rest);
+	task_resume_sweeps(s);
+}
+
+/* RESULT_OK: task_resume_sweeps will be called once the Raft log has room. */
+static enum result
+advance_background(struct js_stream *s, struct task *t)
+{
+	uint64_t from = t->seq, messages = stream_messages(s->stored);
+	struct err err = { .sys = 0 };
+	enum result r = examine(s, t, &err);
+
+	if (stream_messages(s->stored) != messages)
+		js_stream_changed(s);
+	if (is_amid_inquiry(t, from, r)) {
+		t->seq = t->sweep.asked_for + 1;
+		task_enqueue(s, &(struct task){ .kind = t->kind, .seq = t->seq - 1, .keep = t->seq });
+	}
+	retention_end_inquiry(&t->sweep);
+	if (is_unfinished(r) || (r != RESULT_OK && task_outlasts(s, t, &err)))
+		return (r == WAIT_PEER ? RESULT_OK : r);
+	task_report(s, t, r == RESULT_OK ? NULL : err.text);
+	if (!stream_is_replicated(s))
+		task_changed(s, t);
+	STAILQ_REMOVE_HEAD(&s->background_sweeps.list, link);
+	task_free(t);
+	return (RESULT_AGAIN);
+}
+
+static void
+on_timer(struct timer *timer)
+{
+	struct js_stream *s = OWNER_OF(timer, struct js_stream, background_sweeps.timer);
+	struct task *t = STAILQ_FIRST(&s->background_sweeps.list);
+	enum result r;
+
+	if (t == NULL || awaits_removals(s) || retention_is_suspended(s))
+		return;
+	js_stream_at_work(s, WORK_TIMER);
+	if ((r = js_stream_ready(s, 0)) == RESULT_OK)
+		r = stream_should_pause(s->stored) ? WAIT_ROOM : advance_background(s, t);
+	timer_resume(&s->lane->background, timer, r, s->js->now);
+}
+
+void
+task_resume_sweeps(struct js_stream *s)
+{
+	if (STAILQ_EMPTY(&s->background_sweeps.list) || awaits_removals(s))
+		return;
+	s->background_sweeps.timer.fire = on_timer;
+	timer_advance(&s->lane->background, &s->background_sweeps.timer, s->js->now + 1);
+}
+
+void
+task_postpone_sweep(struct js_stream *s, uint64_t seq)
+{
+	postpone(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
+}
+
+/* ---- the queue of tasks ---- */
+
+enum result
+task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	uint64_t from = t->seq;
+	enum result r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
+
+	if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || (!stream_is_replicated(s) && t->slices < FOREGROUND_SLICES))
+		return (r);
+	postpone(s, t);
+	return (RESULT_OK);
+}
 
 /* Whether task `queued` has yet to examine all messages that sweep `t` would. */
 static bool
@@ -41,6 +187,12 @@ task_sweep(struct js_stream *s, struct filter filter, uint64_t from, bool unwant
 }
 
 void
+task_sweep_review(struct js_stream *s, bool unwanted)
+{
+	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .slices = FOREGROUND_SLICES });
+}
+
+void
 task_sweep_between(struct js_stream *s, uint64_t from, uint64_t below)
 {
 	start_sweep(s, &(struct task){ .kind = TASK_SWEEP, .seq = from, .keep = below });
@@ -62,7 +214,7 @@ task_extend_sweep(struct js_stream *s, uint64_t seq)
 		return (false);
 	if (seq >= t->keep) {
 		t->keep = seq + 1;
-		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
+		task_changed(s, t);
 	}
 	return (true);
 }

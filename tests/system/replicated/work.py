@@ -95,6 +95,28 @@ def many_consumers_follow_their_stream_and_a_restart_of_natsd_raft(c):
 
 
 @case(natsd_only=True)
+def a_long_sweep_of_a_replicated_stream_lets_publishes_pass(c):
+	"""The sweep has begun when the first message is gone, and has not ended while the last one is there."""
+	js, backlog = c.js, 200000
+	js.stream(retention="interest")
+	for n in range(2):
+		js.consumer(f"HOLDS{n}", filter_subject=f"s.{n}")
+	js.consumer("GONE")
+	js.store("s.first")
+	for _ in range(backlog // 10000):
+		js.send("PUB s.0 0\r\n\r\nPUB s.1 0\r\n\r\n" * 4999)
+		js.store("s.0", "s.1")
+	js.store("s.last")
+	make_consumers(js, 120, deliver_policy="new", filter_subjects=["s.0", "s.1"])
+	js.post("$JS.API.CONSUMER.DELETE.S.GONE", reply=js.listen().subject)
+	becomes(lambda: js.get("S", 1), None, PATIENCE, every=0.001, what="the first message")
+	js.store("s.0", headers={"Nats-Expected-Last-Subject-Sequence-Subject": "s.last",
+	                         "Nats-Expected-Last-Subject-Sequence": str(backlog + 2)})
+	becomes(lambda: js.get("S", backlog + 2), None, PATIENCE, what="the last message")
+	equal(js.state()["messages"], backlog + 1)
+
+
+@case(natsd_only=True)
 def a_consumer_with_many_open_deliveries_gains_a_log_while_messages_go(c):
 	count, config = 18000, {"max_ack_pending": -1, "ack_wait": 3600 * SECOND}
 	c.js.stream()
