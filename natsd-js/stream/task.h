@@ -6,7 +6,7 @@
  *
  * Most tasks finish at once.  The rest of a long one is stored with the stream and done in slices,
  * so it is completed after any crash.  Meanwhile the stream is busy and all other streams go on.
- * Only a long sweep lets its own stream go on as well (task_sweep.c).
+ * Only some sweeps let their own stream go on as well (task_sweep.c).
  */
 #ifndef NATSD_JS_STREAM_TASK_H
 #define NATSD_JS_STREAM_TASK_H

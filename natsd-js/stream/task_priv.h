@@ -20,8 +20,8 @@ struct task {
 	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery; a batch: from it;
 			* an erasure: its message */
 	uint64_t purged;
-	uint64_t slices; /* a sweep: how many have run; not stored */
 	bool overtakes; /* it joins the queue at its head; not stored */
+	bool is_review; /* a sweep of task_sweep_review; not stored */
 	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
 	struct frame_msg request; /* to reply to; without a subject: none */

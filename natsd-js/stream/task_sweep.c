@@ -1,10 +1,12 @@
 /*
  * The sweep is the task that removes the messages that no consumer needs.
  *
- * Like any task it begins by making its stream busy, so that a request sees the removals of the one
- * before it.  But a sweep may examine millions of messages, and is correct whatever happens between
- * two of them.  So a long one moves to the background, where its slices alternate with the stream's
- * requests.  On a replicated stream it does so after one slice, because a busy replica applies nothing.
+ * A sweep may examine millions of messages.  After its first slice it therefore moves to the background,
+ * where its slices alternate with the stream's requests, if it is a review, which nobody has asked for,
+ * or if the stream is replicated, since a busy replica applies nothing.
+ *
+ * Any other sweep keeps its stream busy to the end, like a purge.  After a consumer's deletion, a backup,
+ * a new consumer and the stream's limits must not find the messages that only the deleted one needed.
  */
 #include "config.h"
 
@@ -15,8 +17,6 @@
 /* A queued scan for unneeded messages is extended to a message at most this many sequences past its
  * end. */
 #define SWEEP_GAP_MAX 4096u
-/* The slices for which a sweep keeps a stream without peers busy: about half a second. */
-#define FOREGROUND_SLICES 500u
 
 /* ---- one slice ---- */
 
@@ -30,7 +30,6 @@ examine(struct js_stream *s, struct task *t, struct err *err)
 		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
 	r = retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
 	    t->kind == TASK_SWEEP_UNWANTED, err);
-	t->slices++;
 	if (is_unfinished(r) && s->log->status(s).proposed > proposed)
 		s->background_sweeps.proposal = s->log->status(s).proposed;
 	return (r);
@@ -87,7 +86,8 @@ postpone(struct js_stream *s, const struct task *t)
 	task_resume_sweeps(s);
 }
 
-/* RESULT_OK: task_resume_sweeps will be called once the Raft log has room. */
+/* Runs a slice of the first sweep.  If a disk fault stops that, the others get their turn before its retry.
+ * RESULT_OK: task_resume_sweeps will be called once the Raft log has room. */
 static enum result
 advance_background(struct js_stream *s, struct task *t)
 {
@@ -102,12 +102,17 @@ advance_background(struct js_stream *s, struct task *t)
 		task_enqueue(s, &(struct task){ .kind = t->kind, .seq = t->seq - 1, .keep = t->seq });
 	}
 	retention_end_inquiry(&t->sweep);
-	if (is_unfinished(r) || (r != RESULT_OK && task_outlasts(s, t, &err)))
+	if (is_unfinished(r))
 		return (r == WAIT_PEER ? RESULT_OK : r);
+	STAILQ_REMOVE_HEAD(&s->background_sweeps.list, link);
+	if (r != RESULT_OK && task_outlasts(s, t, &err)) {
+		task_drop_progress(t);
+		STAILQ_INSERT_TAIL(&s->background_sweeps.list, t, link);
+		return (r);
+	}
 	task_report(s, t, r == RESULT_OK ? NULL : err.text);
 	if (!stream_is_replicated(s))
 		task_changed(s, t);
-	STAILQ_REMOVE_HEAD(&s->background_sweeps.list, link);
 	task_free(t);
 	return (RESULT_AGAIN);
 }
@@ -150,7 +155,7 @@ task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 	uint64_t from = t->seq;
 	enum result r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
 
-	if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || (!stream_is_replicated(s) && t->slices < FOREGROUND_SLICES))
+	if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || (!t->is_review && !stream_is_replicated(s)))
 		return (r);
 	postpone(s, t);
 	return (RESULT_OK);
@@ -161,7 +166,7 @@ static bool
 covers_sweep(const struct task *queued, const struct task *t)
 {
 	return (queued != NULL && queued->kind == t->kind && filter_is_any(queued->filter) && queued->seq <= t->seq &&
-	    queued->keep == 0);
+	    queued->keep == 0 && (t->is_review || !queued->is_review));
 }
 
 static void
@@ -189,7 +194,7 @@ task_sweep(struct js_stream *s, struct filter filter, uint64_t from, bool unwant
 void
 task_sweep_review(struct js_stream *s, bool unwanted)
 {
-	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .slices = FOREGROUND_SLICES });
+	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .is_review = true });
 }
 
 void

@@ -626,36 +626,14 @@ def the_last_of_many_deadlines_keeps_a_pull_consumer(js):
 	has(js.progress("D"), num_ack_pending=count)
 
 
-def delete_with_a_long_sweep(js, others):
-	"""Only the deleted consumer needs the last message.  A publish behind the request expects that message."""
+@scenario(SMALLEST_SLICE)
+def a_consumer_that_is_made_again_finds_none_of_its_backlog(js):
 	js.stream(retention="interest")
-	for n in range(2):
-		js.consumer(f"HOLDS{n}", filter_subject=f"s.{n}")
-	js.consumer("GONE")
-	js.send("PUB s.0 0\r\n\r\nPUB s.1 0\r\n\r\n" * (COUNT // 2))
-	js.store("s.last")
-	make_consumers(js, others, deliver_policy="new", filter_subjects=["s.0", "s.1"])
-	js.post("$JS.API.CONSUMER.DELETE.S.GONE", reply=js.listen().subject)
-	js.store("s.0", headers={"Nats-Expected-Last-Subject-Sequence-Subject": "s.last",
-	                         "Nats-Expected-Last-Subject-Sequence": str(COUNT + 1)})
-
-
-def ends_the_sweep(js):
-	becomes(lambda: js.get("S", COUNT + 1), None, 60, what="the last message")
-	equal(js.state()["messages"], COUNT + 1)
-
-
-@scenario(SMALLEST_SLICE)
-def a_long_sweep_lets_publishes_pass(js):
-	delete_with_a_long_sweep(js, 60)  # more consumers than one slice can ask
-	ends_the_sweep(js)
-
-
-@scenario(SMALLEST_SLICE)
-def a_sweep_in_the_background_outlives_a_crash(js):
-	delete_with_a_long_sweep(js, 20)
-	js.kill_js()
-	ends_the_sweep(js)
+	js.consumer("OTHER", filter_subject="s.other")
+	js.consumer()
+	js.fill(COUNT)
+	js.api("CONSUMER.DELETE.S.C")
+	has(js.consumer(), num_pending=0)
 
 
 @scenario(SMALLEST_SLICE)

@@ -117,6 +117,19 @@ def a_long_sweep_of_a_replicated_stream_lets_publishes_pass(c):
 
 
 @case(natsd_only=True)
+def a_sweep_asks_more_consumers_about_a_message_than_fit_a_slice(c):
+	js = c.js
+	js.stream(retention="interest")
+	js.consumer("C77x", filter_subject="s.*.kept")
+	js.consumer("GONE")
+	js.store(*(f"s.{n}.{'kept' if n % 3 == 0 else 'other'}" for n in range(90)))
+	make_consumers(js, 200, deliver_policy="new")
+	js.api("CONSUMER.DELETE.S.GONE")
+	js.reaches("S", 30)
+	equal(list(c.agreed_messages()), list(range(1, 91, 3)))
+
+
+@case(natsd_only=True)
 def a_consumer_with_many_open_deliveries_gains_a_log_while_messages_go(c):
 	count, config = 18000, {"max_ack_pending": -1, "ack_wait": 3600 * SECOND}
 	c.js.stream()
