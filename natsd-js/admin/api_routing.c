@@ -289,11 +289,26 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 	return (refuse_leaderless(c, &cl->meta));
 }
 
+/* Why the stream's only copy is offline, if it is on this server; else NULL.  A copy that could not be
+ * loaded has no struct replica. */
+static const char *
+why_only_copy_is_offline(const struct api_call *c, const struct asset *a)
+{
+	const struct asset *stream = a->parent == NULL ? a : a->parent;
+	const struct js_account *account = asset_account(a);
+	const struct js_stream *s;
+
+	if (account == NULL || !asset_is_here(stream) || stream->applied->group.peers.n != 1)
+		return (NULL);
+	return ((s = js_stream_find(account, c->stream)) == NULL ? NULL : s->offline);
+}
+
 static int
 as_asset_leader(struct api_call *c, struct str consumer, enum responder responder)
 {
 	const struct asset *a = asset_find(c->js->cluster, c->account->name, c->stream, consumer);
 	struct replica *r;
+	const char *offline;
 
 	if (a == NULL || a->applied == NULL)
 		return (refuse_missing(c, a));
@@ -301,6 +316,8 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (refuse_offline(c, a, a->applied->unsupported));
 	if ((r = asset_replica(a)) != NULL && r->stream->offline != NULL)
 		return (refuse_later(c, API_STREAM_OFFLINE_REASON, r->stream->offline));
+	if (r == NULL && (offline = why_only_copy_is_offline(c, a)) != NULL)
+		return (refuse_later(c, API_STREAM_OFFLINE_REASON, offline));
 	if (r != NULL && r->consumer != NULL && r->consumer->offline != NULL)
 		return (refuse_later(c, API_CONSUMER_OFFLINE_REASON, r->consumer->offline));
 	if (r == NULL || r->duty != DUTY_LEAD)

@@ -115,6 +115,27 @@ def a_leader_with_an_unreadable_block_hands_over(c):
 
 
 @case(natsd_only=True)
+def an_only_copy_that_cannot_be_loaded_says_why(c):
+	js = c.js
+	js.stream(num_replicas=1)
+	js.consumer()
+	js.fill(1)
+	node, = c.hosts("S", 1)
+	node.finish()
+	state, = node.data.glob("natsd/streams/*/state")
+	state.rename(away := state.with_name("away"))
+	state.symlink_to(state.name)
+	c.start(node)
+	node.wait_log("cannot host 'A > S'")
+	true("orphan" not in node.log(), "the log does not advise a deletion")
+	for verb in "STREAM.INFO.S", "CONSUMER.INFO.S.C":
+		eventually(lambda verb=verb: (m := c.js.attempt("$JS.API." + verb, timeout=2)) and b"symbolic links" in m.payload, verb)
+	away.replace(state)
+	becomes(lambda: node.health(), "ok", what="health")
+	equal(c.js.texts(), ["0"])
+
+
+@case(natsd_only=True)
 def a_consumer_does_not_start_on_a_copy_that_is_behind(c):
 	js, late = c.js, c.servers[2]
 	js.stream()
