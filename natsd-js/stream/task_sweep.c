@@ -135,7 +135,7 @@ on_timer(struct timer *timer)
 void
 task_resume_sweeps(struct js_stream *s)
 {
-	if (STAILQ_EMPTY(&s->background_sweeps.list) || awaits_removals(s))
+	if (STAILQ_EMPTY(&s->background_sweeps.list) || awaits_removals(s) || retention_is_suspended(s))
 		return;
 	s->background_sweeps.timer.fire = on_timer;
 	timer_advance(&s->lane->background, &s->background_sweeps.timer, s->js->now + 1);
