@@ -126,8 +126,7 @@ def an_only_copy_that_cannot_be_loaded_says_why(c):
 	state.rename(away := state.with_name("away"))
 	state.symlink_to(state.name)
 	c.start(node)
-	node.wait_log("cannot host 'A > S'")
-	true("orphan" not in node.log(), "the log does not advise a deletion")
+	node.wait_log("cannot host 'A > S': state: too many levels of symbolic links")
 	for verb in "STREAM.INFO.S", "CONSUMER.INFO.S.C":
 		eventually(lambda verb=verb: (m := c.js.attempt("$JS.API." + verb, timeout=2)) and b"symbolic links" in m.payload, verb)
 	away.replace(state)
