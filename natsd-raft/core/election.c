@@ -36,6 +36,7 @@ election_follow(struct raft *g, uint64_t term)
 	g->role = RAFT_FOLLOWER;
 	g->leader = 0;
 	g->election.token = 0;
+	g->election.successor = 0;
 	raft_touch(g);
 	if (term > g->term) {
 		g->term = term;
@@ -167,6 +168,19 @@ note_log_elsewhere(struct raft *g)
 	g->log_elsewhere |= g->mode.open;
 	if (g->role == RAFT_CANDIDATE && raft_awaits_log(g))
 		election_follow(g, g->term);
+}
+
+void
+election_name_successor(struct raft *g, uint64_t successor)
+{
+	election_follow(g, g->term);
+	g->election.presume_consent_from = 0;
+	if (successor != g->host->id)
+		g->election.successor = successor;
+	else if (may_campaign(g))
+		election_start(g);
+	else
+		host_arm(g, SOON_MS, 0); /* declines with a SIGNAL_WAKE, once the others know of the transfer */
 }
 
 void

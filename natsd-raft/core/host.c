@@ -253,6 +253,8 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 		leader_wake(g);
 	else if (s->type == SIGNAL_WAKE && g->election.token != 0)
 		election_timeout(g); /* the sender has just started and missed our pre-vote */
+	else if (s->type == SIGNAL_WAKE && g->leader == 0 && from != NULL && from->id == g->election.successor)
+		election_leader_lost(g); /* the successor does not campaign */
 	else if (s->type == SIGNAL_LINEAGE && from != g->self)
 		lineage_compare(g, s);
 	if (from == NULL || from == g->self || s->term != g->term)

@@ -116,10 +116,6 @@ transfer_received(struct raft *g, const struct wire_append *a)
 	struct rd in = rd_of(a->items.p, a->items.n);
 	struct wire_item item;
 
-	if (!group_item_next(&in, &item.type, &item.data) || item.type != ITEM_TRANSFER)
-		return;
-	election_follow(g, g->term);
-	g->election.presume_consent_from = 0;
-	if (peer_of_text(item.data) == g->host->id)
-		election_start(g);
+	if (group_item_next(&in, &item.type, &item.data) && item.type == ITEM_TRANSFER)
+		election_name_successor(g, peer_of_text(item.data));
 }

@@ -337,6 +337,7 @@ struct raft {
 		/* When to found a new meta group, unless a server with a log appears first; 0: not
 		 * planned. */
 		int64_t founding_at;
+		uint64_t successor; /* the member that the last leader has named, until it is elected; 0: none */
 		bool won_in_doubt; /* our last victory needed members that may have lost entries */
 	} election;
 

@@ -170,6 +170,8 @@ void election_follow(struct raft *, uint64_t term); /* becomes a follower withou
 void election_leader_lost(struct raft *);
 void election_soon(struct raft *);
 void election_timeout(struct raft *);
+/* The leader has handed over to this member.  If that may not campaign, the others soon do. */
+void election_name_successor(struct raft *, uint64_t successor);
 void election_start(struct raft *); /* starts an election without a pre-vote */
 void election_count(struct raft *);
 bool election_is_supported_by(const struct raft *, const struct wire_members *);
