@@ -263,6 +263,14 @@ has_undescribed_members(const struct cluster *cl)
 	return (false);
 }
 
+/* Whether the server is a member of the meta group, or so new that it may be about to join.  Any other has
+ * been removed, although it may still run or count as online. */
+static bool
+is_expected(const struct cluster *cl, const struct node *n)
+{
+	return ((group_peer(&cl->meta, n->id)->state & PEER_MEMBER) != 0 || cl->js->now - n->met_at < CONTACT_NS);
+}
+
 bool
 nodes_are_known(struct cluster *cl)
 {
@@ -272,7 +280,7 @@ nodes_are_known(struct cluster *cl)
 	for (unsigned i = 0; i < cl->meta.peer_count; i++)
 		members += (cl->meta.peers[i].state & PEER_MEMBER) != 0;
 	for (size_t i = 0; (n = id_table_next(&cl->nodes, &i)) != NULL;)
-		answering += n->jetstream && node_is_online(cl, n->id);
+		answering += n->jetstream && node_is_online(cl, n->id) && is_expected(cl, n);
 	if (!has_undescribed_members(cl) && members >= answering && members >= cl->meta.status.size) {
 		cl->unknown_since = 0;
 		return (true);
