@@ -115,7 +115,7 @@ sender_of(struct cluster *cl, struct json_value server, struct arena *memory)
  * mode (`left`) keeps sending STATSZ, so that flag is cleared only when a new server id shows a
  * restart. */
 static void
-describe(struct node *n, struct json_value server, struct json_value js)
+describe(struct node *n, struct json_value server, struct json_value js, int64_t now)
 {
 	struct arena before = n->memory;
 	struct str id;
@@ -124,6 +124,8 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	id = pick_str(server, "id", &n->memory);
 	n->left &= str_eq(id, n->server_id);
 	n->stopped &= n->left;
+	if (!n->jetstream || !str_eq(id, n->server_id))
+		n->enabled_at = now;
 	n->server_id = id;
 	n->name = pick_str(server, "name", &n->memory);
 	n->cluster = pick_str(server, "cluster", &n->memory);
@@ -174,7 +176,7 @@ take_statsz(struct request *rq, void *cluster)
 	 * (node_allegiance). */
 	if (n->heard_at == 0)
 		js_signal(cl->js, WAIT_PEER);
-	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
+	describe(n, server, pick(pick(event, "statsz"), "jetstream"), cl->js->now);
 	n->heard_at = cl->js->now;
 	track_literal_purges(cl);
 }
@@ -263,12 +265,12 @@ has_undescribed_members(const struct cluster *cl)
 	return (false);
 }
 
-/* Whether the server is a member of the meta group, or so new that it may be about to join.  Any other has
- * been removed, although it may still run or count as online. */
+/* Whether the server is a member of the meta group, or has just started JetStream and may be about to join.
+ * Any other has been removed, although it may still run or count as online. */
 static bool
 is_expected(const struct cluster *cl, const struct node *n)
 {
-	return ((group_peer(&cl->meta, n->id)->state & PEER_MEMBER) != 0 || cl->js->now - n->met_at < CONTACT_NS);
+	return ((group_peer(&cl->meta, n->id)->state & PEER_MEMBER) != 0 || cl->js->now - n->enabled_at < CONTACT_NS);
 }
 
 bool

@@ -35,6 +35,7 @@ struct node {
 	bool stopped;
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t met_at;
+	int64_t enabled_at; /* when a STATSZ first showed JetStream since the server's last start */
 	/* Until this time the server is treated as belonging to another cluster.  It is a member of
 	 * our meta group, but the leader of a separately founded meta group also lists it as a
 	 * member. */
