@@ -356,7 +356,7 @@ update_stream(struct asset *a, struct js_stream *s)
 	if (is_half_created(s, a->applied))
 		replica_lead_from(replica_new(s, NULL), s->js->now);
 	if (s->replica == NULL ? !host_adopt(a, s) : !replica_is_assigned(s->replica)) {
-		api_fail(&why, API_STREAM_CREATE, s->replica == NULL && s->offline != NULL ? s->offline :
+		api_fail(&why, API_STREAM_CREATE, s->replica == NULL && s->offline != NULL && !a->created ? s->offline :
 		    "a server holds an orphan of that name: adopt it with one replica there, or delete it", NULL);
 		return (fail(a, &why));
 	}
