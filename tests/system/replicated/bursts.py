@@ -4,7 +4,8 @@
 from harness import LONG, equal
 from harness.cluster import Cluster, Shared, eventually
 
-COUNT = 200000 if LONG else 10000
+BURSTS = 2 if LONG else 1
+COUNT = 100000 if LONG else 10000  # of a burst, which must fit the front's buffer of 128 MiB even if natsd-js gets no processor
 
 
 class SmallRings(Cluster):
@@ -35,11 +36,12 @@ def nothing_is_lost(c):
 	c.js.stream(num_replicas=1)
 	publisher = c.connect(c.others(c.leader())[0])
 	publisher.store("s.a")
-	for _ in range(COUNT // 1000):
-		publisher.send(f"PUB s.a 1000\r\n{'x' * 1000}\r\n" * 1000)
-	publisher.pub("s.last")
-	eventually(lambda: "message" in c.js.ask("STREAM.MSG.GET.S", {"last_by_subj": "s.last"}), "the last message")
-	equal(c.js.state()["messages"], COUNT + 2)
+	for burst in range(1, BURSTS + 1):
+		for _ in range(COUNT // 1000):
+			publisher.send(f"PUB s.a 1000\r\n{'x' * 1000}\r\n" * 1000)
+		publisher.pub(last := f"s.last{burst}")
+		eventually(lambda last=last: "message" in c.js.ask("STREAM.MSG.GET.S", {"last_by_subj": last}), "the last message")
+		equal(c.js.state()["messages"], 1 + burst * (COUNT + 1))
 
 
 shared.main()
