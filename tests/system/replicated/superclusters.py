@@ -73,6 +73,15 @@ def streams_are_placed_near_the_client_or_as_asked(c):
 	becomes(lambda: east.api("STREAM.INFO.S").get("alternates"), None)
 
 
+def fetch_by_known_inbox(c, js):
+	"""A nats-server drops a delivery from a gateway if the subscription has not reached it from its route yet."""
+	inbox = js.listen()
+	js.flush()
+	c.exchange_marks([Client(js.server, {**QUIET, **js.credentials()}), Client(c.servers[0], {**QUIET, **c.js.credentials()})])
+	js.post("$JS.API.CONSUMER.MSG.NEXT.S@1.C@2", {"batch": 1}, reply=inbox.subject)
+	return inbox.take(1)
+
+
 @case()
 def deliveries_keep_their_subjects_across_links(c):
 	c.js.stream("S@1", subjects=["s.>"], num_replicas=1, placement={"tags": ["n0"]})
@@ -82,7 +91,7 @@ def deliveries_keep_their_subjects_across_links(c):
 		c.exchange_marks([Client(leaf, QUIET), Client(c.servers[0], {**QUIET, **c.js.credentials()})])
 		for js in c.connect(c.east[1]), c.connect(c.west[0]), c.connect(leaf, None):
 			js.store("s.a@b")
-			(m,) = js.fetch(1, "C@2", "S@1")
+			(m,) = fetch_by_known_inbox(c, js) if any(c.binaries) else js.fetch(1, "C@2", "S@1")
 			equal((m.subject, m.reply.split(".")[-7:-5], m.reply.count("@")), ("s.a@b", ["S@1", "C@2"], 2))
 			js.ack(m)
 	has(c.js.progress("C@2", "S@1"), ack_floor=(3, 3))
