@@ -179,7 +179,7 @@ election_name_successor(struct raft *g, uint64_t successor)
 		g->election.successor = successor;
 	else if (may_campaign(g))
 		election_start(g);
-	else
+	else if (g->host->disk_failed)
 		host_arm(g, SOON_MS, 0); /* declines with a SIGNAL_WAKE, once the others know of the transfer */
 }
 

@@ -49,7 +49,6 @@ hand_over(struct raft *g, const struct raft_peer *to)
 	if (to != NULL && blockage_find_cut(g).index == 0)
 		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(peer_text(to->id).text) });
 	election_follow(g, g->term);
-	g->election.successor = to != NULL ? to->id : 0;
 }
 
 void

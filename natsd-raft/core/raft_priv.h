@@ -170,7 +170,8 @@ void election_follow(struct raft *, uint64_t term); /* becomes a follower withou
 void election_leader_lost(struct raft *);
 void election_soon(struct raft *);
 void election_timeout(struct raft *);
-/* The leader has handed over to this member.  If that may not campaign, the others soon do. */
+/* The leader has handed over to this member.  If its disk has failed, the others soon campaign.  Any other
+ * observer keeps its second, in which natsd-js may let it lead as the last resort. */
 void election_name_successor(struct raft *, uint64_t successor);
 void election_start(struct raft *); /* starts an election without a pre-vote */
 void election_count(struct raft *);

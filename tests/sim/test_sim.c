@@ -218,7 +218,7 @@ START_TEST(a_relay_stays_until_a_log_in_memory_is_refilled)
 END_TEST
 
 /* The former leader may be about to stop, and its vote may be needed. */
-START_TEST(a_successor_that_may_not_lead_is_replaced_at_once)
+START_TEST(a_successor_whose_disk_has_failed_is_replaced_at_once)
 {
 	const struct raft_mode observer = { .observer = true };
 
@@ -226,6 +226,7 @@ START_TEST(a_successor_that_may_not_lead_is_replaced_at_once)
 	start_all();
 	commit_one();
 	raft_set_mode(sim_enter(second), observer);
+	second->raft->host->disk_failed = true;
 	raft_transfer(sim_enter(leader), second->id);
 	raft_set_mode(sim_enter(leader), observer);
 	sim_run(sim, 700);
@@ -633,7 +634,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_leader_without_quorum_neither_reads_nor_proposes);
 	SCRIPT(transfers_reach_the_preferred_member);
 	SCRIPT(a_relay_stays_until_a_log_in_memory_is_refilled);
-	SCRIPT(a_successor_that_may_not_lead_is_replaced_at_once);
+	SCRIPT(a_successor_whose_disk_has_failed_is_replaced_at_once);
 	SCRIPT(a_transfer_does_not_wait_for_a_failed_disk);
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
