@@ -77,7 +77,7 @@ check-heavy: check-programs
 # For a build with --enable-killpoints: also each file with a case that needs one, or that checks the work of each turn there.
 KILL_TESTS = $(KILL_ONLY_TESTS) \
 	tests/system/containment/work.py tests/system/containment/crash_loops.py tests/system/jetstream/crashes.py \
-	tests/system/replicated/work.py tests/system/replicated/letters.py tests/system/replicated/lost_copies.py \
+	tests/system/replicated/backlogs.py tests/system/replicated/work.py tests/system/replicated/letters.py tests/system/replicated/lost_copies.py \
 	tests/system/supervisor/front_handover.py tests/system/supervisor/front_links.py tests/system/supervisor/front_mqtt.py \
 	tests/system/supervisor/front_parcel.py tests/system/supervisor/front_restart.py tests/system/supervisor/front_tls.py \
 	tests/system/supervisor/front_pause.py

@@ -222,7 +222,8 @@ update_stream(struct api_call *c, struct stream_config **config)
 	struct proposal p = { .kind = PROPOSE_STREAM_UPDATE, .time = c->js->wall, .stream = c->rq->stream,
 		.setup = { .config = *config } };
 
-	if (!request_claims(c->rq, p.stream->lane) || propose(&p, &c->why) != 0)
+	if (request_defer(c->rq, task_sweep_delays_update(p.stream, *config) ? WAIT_STREAM : RESULT_OK) ||
+	    !request_claims(c->rq, p.stream->lane) || propose(&p, &c->why) != 0)
 		return (-1);
 	*config = NULL;
 	if (!task_defers_reply(c))

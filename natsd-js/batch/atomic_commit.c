@@ -185,7 +185,8 @@ atomic_commit_continue(struct request *rq, struct batch *b, const struct publish
 {
 	enum result result = is_overtaken(rq, b) ? RESULT_NONE : slice(rq, b, last);
 
-	if (result == RESULT_NONE || result == WAIT_READ) { /* it begins anew, and releases the stream meanwhile */
+	if (result == RESULT_NONE || result == WAIT_READ || result == WAIT_STREAM) {
+		/* It begins anew, and releases the stream meanwhile. */
 		request_drop_lookup(rq);
 		rq->result = result == RESULT_NONE ? RESULT_AGAIN : result;
 	} else if (is_unfinished(result)) {

@@ -360,6 +360,8 @@ update_stream(struct asset *a, struct js_stream *s)
 		    "a server holds an orphan of that name: adopt it with one replica there, or delete it", NULL);
 		return (fail(a, &why));
 	}
+	if (a->applied->unsupported == NULL && task_sweep_delays_update(s, a->applied->stream_config))
+		return (WAIT_STREAM);
 	noted = note_orders_config(s->replica);
 	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)

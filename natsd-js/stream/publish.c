@@ -388,6 +388,33 @@ check_discard(struct publish *p)
 	return (refusal == NULL ? 0 : store_refuses(p, refusal));
 }
 
+/* Counts the messages that are proposed but not stored, and the earlier ones of its batch. */
+static bool
+may_exceed_limit(struct publish *p)
+{
+	struct js_stream *s = p->stream;
+	const struct stream_limits *l = &s->limits;
+	uint64_t count = s->log->last_seq(s) - stream_last_seq(s->stored) + 1 + (p->before == NULL ? 0 : p->before->count);
+	uint64_t bytes = s->log->status(s).bytes_in_flight + stored_bytes(p) + (p->before == NULL ? 0 : p->before->bytes);
+
+	return ((l->max_per_subject > 0 &&
+	    (count_subject(p) != 0 || p->on_subject > l->max_per_subject || s->log->touches(s, p->proposed.m.subject))) ||
+	    (l->max_msgs > 0 && stream_messages(s->stored) + count > l->max_msgs) ||
+	    (l->max_bytes > 0 && stream_bytes(s->stored) + bytes > l->max_bytes));
+}
+
+static int
+await_sweep(struct publish *p)
+{
+	enum result sweep = task_sweep_precedes_limits(p->stream);
+
+	if (sweep == RESULT_OK || p->proposed.skipped || !may_exceed_limit(p))
+		return (0);
+	if (is_unfinished(sweep))
+		p->search = sweep;
+	return (store_refuses(p, TASKS_BLOCKED_TEXT));
+}
+
 /* ---- the steps ---- */
 
 static int
@@ -436,7 +463,7 @@ decide(struct publish *p)
 	if (s->log->assigned && check_log_fields(p) != 0)
 		return (-1);
 	p->proposed.skipped = !retention_takes(s, m->subject);
-	if (check_storage(p) != 0 || check_discard(p) != 0 ||
+	if (check_storage(p) != 0 || await_sweep(p) != 0 || check_discard(p) != 0 ||
 	    (s->republish != NULL && find_previous(p) != 0))
 		return (-1);
 	if (p->before != NULL)
@@ -455,7 +482,8 @@ publish_decide(struct publish *p)
 	rc = decide(p);
 	if ((search = store_tried(p->search)) == RESULT_OK)
 		return (result_of(rc));
-	(void)store_refuses(p, "the disk does not answer"); /* for a caller that cannot wait */
+	/* The reason is for a caller that cannot wait. */
+	(void)store_refuses(p, search == WAIT_STREAM ? "the stream is busy" : "the disk does not answer");
 	return (search);
 }
 
@@ -502,7 +530,7 @@ publish_reads_wait(struct request *rq, const struct store_message *m)
 	struct js_stream *s = rq->stream;
 	struct publish p;
 
-	if (m->headers.n == 0 && s->republish == NULL && !s->limits.discard_new)
+	if (m->headers.n == 0 && s->republish == NULL && !s->limits.discard_new && task_sweep_precedes_limits(s) == RESULT_OK)
 		return (false);
 	publish_begin(&p, s, FROM_CLIENT, m);
 	p.rq = rq;

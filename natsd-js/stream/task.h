@@ -42,6 +42,17 @@ bool task_extend_sweep(struct js_stream *, uint64_t seq);
 void task_postpone_sweep(struct js_stream *, uint64_t seq);
 void task_resume_sweeps(struct js_stream *);
 
+/*
+ * A background sweep may be removing the backlog of a deleted consumer.  Until it has made room, a limit
+ * would evict messages that other consumers need, or refuse new ones.
+ *
+ * task_sweep_precedes_limits - WAIT_STREAM: there is such a sweep.  RESULT_ERROR: a disk fault stops it.
+ *	RESULT_OK: there is none that this server may run.
+ * task_sweep_delays_update - there is one, and the limits of this configuration may remove messages.
+ */
+enum result task_sweep_precedes_limits(const struct js_stream *);
+bool task_sweep_delays_update(const struct js_stream *, const struct stream_config *);
+
 /* task_find_start - searches for a new consumer's first message, and keeps the stream unchanged
  * meanwhile. */
 void task_find_start(struct js_consumer *);

@@ -22,6 +22,7 @@ struct task {
 	uint64_t purged;
 	bool overtakes; /* it joins the queue at its head; not stored */
 	bool is_review; /* a sweep of task_sweep_review; not stored */
+	bool has_failed; /* a disk fault has stopped the last slice of this background sweep; not stored */
 	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
 	struct frame_msg request; /* to reply to; without a subject: none */

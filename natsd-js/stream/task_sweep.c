@@ -3,10 +3,11 @@
  *
  * A sweep may examine millions of messages.  After its first slice it therefore moves to the background,
  * where its slices alternate with the stream's requests, if it is a review, which nobody has asked for,
- * or if the stream is replicated, since a busy replica applies nothing.
+ * if the stream is replicated, since a busy replica applies nothing, or if it removes the long backlog of
+ * a deleted consumer.  Any other sweep keeps its stream busy to the end, like a purge.
  *
- * Any other sweep keeps its stream busy to the end, like a purge.  After a consumer's deletion, a backup,
- * a new consumer and the stream's limits must not find the messages that only the deleted one needed.
+ * Until such a backlog is gone it counts against the stream's limits, which would evict needed messages
+ * in its place.  So whatever would reach a limit waits for the sweep (task_sweep_precedes_limits).
  */
 #include "config.h"
 
@@ -17,6 +18,8 @@
 /* A queued scan for unneeded messages is extended to a message at most this many sequences past its
  * end. */
 #define SWEEP_GAP_MAX 4096u
+/* As in nats-server, the request after a consumer's deletion finds nothing of a backlog of up to this many messages. */
+#define SHORT_BACKLOG 100000u
 
 /* ---- one slice ---- */
 
@@ -102,6 +105,8 @@ advance_background(struct js_stream *s, struct task *t)
 		task_enqueue(s, &(struct task){ .kind = t->kind, .seq = t->seq - 1, .keep = t->seq });
 	}
 	retention_end_inquiry(&t->sweep);
+	t->has_failed = r != RESULT_OK && !is_unfinished(r);
+	js_signal(s->js, WAIT_STREAM);
 	if (is_unfinished(r))
 		return (r == WAIT_PEER ? RESULT_OK : r);
 	STAILQ_REMOVE_HEAD(&s->background_sweeps.list, link);
@@ -117,6 +122,18 @@ advance_background(struct js_stream *s, struct task *t)
 	return (RESULT_AGAIN);
 }
 
+/* Work that waits for a sweep does not wait for a suspended one. */
+static bool
+may_advance(struct js_stream *s)
+{
+	if (STAILQ_EMPTY(&s->background_sweeps.list))
+		return (false);
+	if (!retention_is_suspended(s))
+		return (!awaits_removals(s));
+	js_signal(s->js, WAIT_STREAM);
+	return (false);
+}
+
 static void
 on_timer(struct timer *timer)
 {
@@ -124,7 +141,7 @@ on_timer(struct timer *timer)
 	struct task *t = STAILQ_FIRST(&s->background_sweeps.list);
 	enum result r;
 
-	if (t == NULL || awaits_removals(s) || retention_is_suspended(s))
+	if (!may_advance(s))
 		return;
 	js_stream_at_work(s, WORK_TIMER);
 	if ((r = js_stream_ready(s, 0)) == RESULT_OK)
@@ -135,7 +152,7 @@ on_timer(struct timer *timer)
 void
 task_resume_sweeps(struct js_stream *s)
 {
-	if (STAILQ_EMPTY(&s->background_sweeps.list) || awaits_removals(s) || retention_is_suspended(s))
+	if (!may_advance(s))
 		return;
 	s->background_sweeps.timer.fire = on_timer;
 	timer_advance(&s->lane->background, &s->background_sweeps.timer, s->js->now + 1);
@@ -147,7 +164,38 @@ task_postpone_sweep(struct js_stream *s, uint64_t seq)
 	postpone(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
 }
 
+enum result
+task_sweep_precedes_limits(const struct js_stream *s)
+{
+	const struct task *t;
+
+	STAILQ_FOREACH(t, &s->background_sweeps.list, link) {
+		if (t->kind != TASK_SWEEP_UNWANTED)
+			continue;
+		if (!s->log->status(s).leads || retention_lacks_consumers(s))
+			break;
+		return (t->has_failed ? RESULT_ERROR : WAIT_STREAM);
+	}
+	return (RESULT_OK);
+}
+
+bool
+task_sweep_delays_update(const struct js_stream *s, const struct stream_config *c)
+{
+	return (task_sweep_precedes_limits(s) == WAIT_STREAM &&
+	    ((c->max_msgs > 0 && stream_messages(s->stored) > (uint64_t)c->max_msgs) ||
+	    (c->max_bytes > 0 && stream_bytes(s->stored) > (uint64_t)c->max_bytes) ||
+	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject)));
+}
+
 /* ---- the queue of tasks ---- */
+
+static bool
+belongs_in_background(const struct js_stream *s, const struct task *t)
+{
+	return (t->is_review || stream_is_replicated(s) || (t->kind == TASK_SWEEP_UNWANTED &&
+	    stream_messages(s->stored) > SHORT_BACKLOG && stream_last_seq(s->stored) > t->seq + SHORT_BACKLOG));
+}
 
 enum result
 task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
@@ -155,7 +203,7 @@ task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 	uint64_t from = t->seq;
 	enum result r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
 
-	if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || (!t->is_review && !stream_is_replicated(s)))
+	if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t))
 		return (r);
 	postpone(s, t);
 	return (RESULT_OK);

@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""A deleted consumer's long backlog is removed in the background, and no limit evicts a needed message meanwhile.
+
+The stream holds one unneeded message, many needed ones, and then the rest of the backlog.  So the sweep has begun
+when the first message is gone, and makes almost no room before its end.
+"""
+
+from harness import equal
+from harness.cluster import PATIENCE, Shared
+from harness.jetstream import becomes, has, in_batch, settings
+from harness.scenario import Scenario, Troupe, single_servers
+
+NEEDED, UNNEEDED, MORE = 110000, 100, 20
+ALL = 1 + NEEDED + UNNEEDED
+shared = Shared()
+troupe = Troupe(single_servers, at_once=1)
+
+
+def everywhere(function):
+	"""The function gets a client and a base for the stream's configuration."""
+	name, base = function.__name__, {"retention": "interest", "allow_atomic": True}
+	troupe.add(Scenario(f"{name}_on_a_single_server", lambda js: function(js, base), settings(), limits=None, natsd_only=True))
+	for replicas in 1, 3:
+		def in_cluster(c, replicas=replicas):
+			function(c.js, base | {"num_replicas": replicas})
+		in_cluster.__name__ = f"{name}_with_{replicas}_replicas"
+		shared.case(natsd_only=True)(in_cluster)
+
+
+def fill(js, config):
+	"""The idle consumers make the sweep slow: it asks them about each message."""
+	js.stream(**config)
+	js.consumer("GONE")
+	for n in range(2):
+		js.consumer(f"HOLDS{n}", filter_subject=f"s.{n}")
+	js.store("s.first")
+	for _ in range(NEEDED // 10000):
+		js.send("PUB s.0 0\r\n\r\nPUB s.1 0\r\n\r\n" * 4999)
+		js.store("s.0", "s.1")
+	js.store(*["s.last"] * UNNEEDED)
+	for n in range(100):
+		js.consumer(f"C{n}", deliver_policy="new", filter_subjects=["s.0", "s.1"])
+
+
+def begin_sweep(js):
+	js.post("$JS.API.CONSUMER.DELETE.S.GONE", reply=js.listen().subject)
+	becomes(lambda: js.get("S", 1), None, PATIENCE, every=0.001, what="the first message")
+
+
+def keeps_the_needed(js, more):
+	becomes(lambda: js.get("S", ALL), None, PATIENCE, what="the last message of the backlog")
+	equal(js.get("S", 2), b"", "the first needed message")
+	js.reaches("S", NEEDED + more)
+
+
+def publish_during_the_sweep(js, config):
+	"""The publish expects a message that is still to be swept."""
+	fill(js, config)
+	begin_sweep(js)
+	js.store("s.0", headers={"Nats-Expected-Last-Subject-Sequence-Subject": "s.last",
+	                         "Nats-Expected-Last-Subject-Sequence": str(ALL)})
+
+
+@everywhere
+def publishes_below_the_limits_pass(js, config):
+	publish_during_the_sweep(js, config | {"max_msgs": 2 * ALL, "max_bytes": 100 * ALL, "max_msgs_per_subject": ALL})
+	keeps_the_needed(js, 1)
+
+
+@everywhere
+def publishes_wait_at_max_msgs(js, config):
+	fill(js, config | {"max_msgs": ALL})
+	begin_sweep(js)
+	js.pipeline([("s.0", b"")] * MORE)
+	keeps_the_needed(js, MORE)
+
+
+@everywhere
+def publishes_wait_at_max_bytes(js, config):
+	fill(js, config)
+	js.stream(verb="UPDATE", max_bytes=js.state()["bytes"], **config)
+	begin_sweep(js)
+	js.pipeline([("s.0", b"")] * MORE)
+	keeps_the_needed(js, MORE)
+
+
+@everywhere
+def publishes_are_not_refused_with_discard_new(js, config):
+	fill(js, config | {"max_msgs": ALL, "discard": "new"})
+	begin_sweep(js)
+	js.pipeline([("s.0", b"")] * MORE)
+	keeps_the_needed(js, MORE)
+
+
+@everywhere
+def publishes_wait_at_the_limit_of_their_subject(js, config):
+	"""Only the subject's oldest message is needed."""
+	fill(js, config | {"max_msgs_per_subject": NEEDED // 2})
+	js.consumer("SLOW", filter_subject="s.last", max_ack_pending=-1, ack_wait=3600 * 10**9)
+	js.fill(NEEDED // 2 - UNNEEDED, "s.last")
+	*acked, last = js.fetch(NEEDED // 2, "SLOW")[1:]
+	js.send("".join(f"PUB {m.reply} 0\r\n\r\n" for m in acked))
+	js.ack(last)
+	begin_sweep(js)
+	js.store("s.last")
+	keeps_the_needed(js, 2)
+	equal(js.get("S", NEEDED + 2), b"")
+
+
+@everywhere
+def an_atomic_batch_waits_at_the_limit(js, config):
+	fill(js, config | {"max_msgs": ALL})
+	for n in range(1, MORE):
+		js.request("s.0", headers=in_batch("b", n))
+	begin_sweep(js)
+	js.store("s.0", headers=in_batch("b", MORE, "1"))
+	keeps_the_needed(js, MORE)
+
+
+@everywhere
+def a_lower_limit_waits(js, config):
+	fill(js, config)
+	begin_sweep(js)
+	js.stream(verb="UPDATE", max_msgs=NEEDED, **config)
+	keeps_the_needed(js, 0)
+
+
+@everywhere
+def a_purge_that_keeps_messages_waits(js, config):
+	fill(js, config)
+	begin_sweep(js)
+	has(js.api("STREAM.PURGE.S", {"keep": NEEDED}), purged=0)
+	keeps_the_needed(js, 0)
+
+
+def the_sweep_outlives_a_crash(js):
+	publish_during_the_sweep(js, {"retention": "interest", "max_msgs": ALL})
+	js.kill_js()
+	js.pipeline([("s.0", b"")] * MORE)
+	keeps_the_needed(js, 1 + MORE)
+
+
+troupe.add(Scenario("the_sweep_outlives_a_crash", the_sweep_outlives_a_crash, settings(), limits=None, natsd_only=True))
+shared.main()
