@@ -193,9 +193,9 @@ purge(struct api_call *c, const struct purge *asked)
 		return (api_refuse(c, API_STREAM_SEALED));
 	if (p.stream->config->deny_purge)
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL));
-	if (asked->keep > 0 && request_defer(c->rq, task_sweep_precedes_limits(p.stream)))
+	if (asked->keep > 0 && request_defer(c->rq, task_sweep_precedes_limits(p.stream, c->rq)))
 		return (0);
-	if (asked->keep > 0 && (js_stream_is_busy(p.stream) || task_sweep_precedes_limits(p.stream) != RESULT_OK))
+	if (asked->keep > 0 && (js_stream_is_busy(p.stream) || task_sweep_precedes_limits(p.stream, c->rq) != RESULT_OK))
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "an earlier removal waits for the disk: purge without keep", NULL));
 	if (removal_awaits_readers(c->rq))
 		return (0);

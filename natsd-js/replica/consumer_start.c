@@ -6,6 +6,7 @@
 #include "config.h"
 
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/task.h"
 
 static bool
 copy_is_current(struct replica *r)
@@ -56,5 +57,6 @@ consumer_start_is_logged(struct replica *r)
 		r->start = r->start == START_SEEKING ? START_OVERTAKEN : START_CHOSEN;
 		replica_changed(r);
 	}
+	task_resume_sweeps(r->stream);
 	replica_due(r, r->stream->js->now); /* the reply to its creation has waited */
 }

@@ -105,6 +105,8 @@ struct js_stream {
 	/* Interest or work queue retention may have kept messages that no consumer needs, for
 	 * example while not all consumers were known here.  The stream has to be scanned again. */
 	bool retention_waited;
+	/* A consumer has given up messages while this server could not sweep, so the next scan is no mere review. */
+	bool owes_withdrawal;
 	/* When a consumer of an interest stream gives up its subjects, the messages that only it
 	 * needed are removed.  This is the number of the last Raft proposal for such removals. */
 	uint64_t withdrawal;
@@ -130,6 +132,7 @@ struct js_stream {
 		struct task_list list;
 		struct timer timer;
 		uint64_t proposal; /* they wait until the Raft proposal with this number is applied */
+		int64_t awaited_until; /* not 0: they are suspended, and limits wait for them until this monotonic time */
 	} background_sweeps;
 	/* Bits for the features that the stream's stored state uses, and that an earlier release
 	 * may lack (api/stored_feature.h). */

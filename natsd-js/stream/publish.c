@@ -102,8 +102,6 @@ check_log_fields(struct publish *p)
 static int
 check_storage(struct publish *p)
 {
-	uint64_t bytes = p->proposed.skipped ? 0 : stored_bytes(p);
-
 	/* A committed message that no replica can store would stop the stream, its purge included. */
 	if (stream_is_replicated(p->stream) &&
 	    (store_is_full(p->stream->lane->store) || p->stream->log->status(p->stream).lacks_credit)) {
@@ -114,6 +112,14 @@ check_storage(struct publish *p)
 		return (store_refuses(p, stream_fenced(p->stream->stored)));
 	if (tasks_block_subject(p->stream, p->proposed.m.subject))
 		return (store_refuses(p, TASKS_BLOCKED_TEXT));
+	return (0);
+}
+
+static int
+check_account(struct publish *p)
+{
+	uint64_t bytes = p->proposed.skipped ? 0 : stored_bytes(p);
+
 	if (p->before != NULL)
 		bytes += p->before->bytes;
 	return (js_account_may_store(p->stream->account, p->stream->config, bytes, &p->why));
@@ -122,7 +128,7 @@ check_storage(struct publish *p)
 int
 publish_admissible(struct publish *p)
 {
-	return (check_size(p) != 0 ? -1 : check_storage(p));
+	return (check_size(p) != 0 || check_storage(p) != 0 ? -1 : check_account(p));
 }
 
 /* ---- its headers ---- */
@@ -400,13 +406,14 @@ may_exceed_limit(struct publish *p)
 	return ((l->max_per_subject > 0 &&
 	    (count_subject(p) != 0 || p->on_subject > l->max_per_subject || s->log->touches(s, p->proposed.m.subject))) ||
 	    (l->max_msgs > 0 && stream_messages(s->stored) + count > l->max_msgs) ||
-	    (l->max_bytes > 0 && stream_bytes(s->stored) + bytes > l->max_bytes));
+	    (l->max_bytes > 0 && stream_bytes(s->stored) + bytes > l->max_bytes) ||
+	    js_account_may_store(s->account, s->config, bytes, &p->why) != 0);
 }
 
 static int
 await_sweep(struct publish *p)
 {
-	enum result sweep = task_sweep_precedes_limits(p->stream);
+	enum result sweep = task_sweep_precedes_limits(p->stream, p->rq);
 
 	if (sweep == RESULT_OK || p->proposed.skipped || !may_exceed_limit(p))
 		return (0);
@@ -463,7 +470,7 @@ decide(struct publish *p)
 	if (s->log->assigned && check_log_fields(p) != 0)
 		return (-1);
 	p->proposed.skipped = !retention_takes(s, m->subject);
-	if (check_storage(p) != 0 || await_sweep(p) != 0 || check_discard(p) != 0 ||
+	if (check_storage(p) != 0 || await_sweep(p) != 0 || check_account(p) != 0 || check_discard(p) != 0 ||
 	    (s->republish != NULL && find_previous(p) != 0))
 		return (-1);
 	if (p->before != NULL)
@@ -530,7 +537,7 @@ publish_reads_wait(struct request *rq, const struct store_message *m)
 	struct js_stream *s = rq->stream;
 	struct publish p;
 
-	if (m->headers.n == 0 && s->republish == NULL && !s->limits.discard_new && task_sweep_precedes_limits(s) == RESULT_OK)
+	if (m->headers.n == 0 && s->republish == NULL && !s->limits.discard_new && task_sweep_precedes_limits(s, rq) == RESULT_OK)
 		return (false);
 	publish_begin(&p, s, FROM_CLIENT, m);
 	p.rq = rq;

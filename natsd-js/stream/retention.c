@@ -5,6 +5,7 @@
 #include "natsd-js/stream/task.h"
 
 #define SWEEP_SLICE 4096u /* messages */
+#define START_NS (4 * NS_PER_S) /* for which a sweep waits to learn where a new consumer starts */
 #define WITHDRAWAL_NS NS_PER_S /* for which a reply waits for the later slices of a sweep */
 
 bool
@@ -210,8 +211,12 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 
 	/* The leader may not live to finish the sweep. */
 	s->retention_waited |= stream_is_replicated(s) && s->config->retention == RETENTION_INTEREST;
-	if (s->config->retention != RETENTION_INTEREST || !may_remove(s))
+	if (s->config->retention != RETENTION_INTEREST)
 		return;
+	if (!may_remove(s)) {
+		s->owes_withdrawal = true;
+		return;
+	}
 	if (s->consumers.count == 0)
 		remove_all(s);
 	else if (n == 0)
@@ -252,13 +257,15 @@ retention_arrived(struct js_stream *s, struct store_message *m)
 void
 retention_review(struct js_stream *s)
 {
-	bool interest = s->config->retention == RETENTION_INTEREST, waited = s->retention_waited;
+	bool interest = s->config->retention == RETENTION_INTEREST, waited = s->retention_waited, owes = s->owes_withdrawal;
 
 	if (!may_remove(s))
 		return;
-	s->retention_waited = false;
+	s->retention_waited = s->owes_withdrawal = false;
 	if (interest && s->consumers.count == 0)
 		remove_all(s);
+	else if (interest && owes)
+		task_sweep(s, FILTER_ALL, 0, true);
 	else
 		task_sweep_review(s, interest && waited);
 	task_resume_sweeps(s);
@@ -324,16 +331,36 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 	return (p->needed_by != NULL ? RESULT_OK : RESULT_NONE);
 }
 
+/* Until its start is committed, a new consumer seems to need every message that it matches. */
+static bool
+is_starting(struct js_consumer *c)
+{
+	int64_t wall = c->js->wall;
+
+	return (stream_is_replicated(c->stream) && c->log->status(c).provisional && c->created_wall > wall - START_NS &&
+	    c->created_wall < wall + START_NS);
+}
+
 static enum result
 sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m, bool unwanted, struct err *err)
 {
 	enum result r = demand_in_slices(s, p, m);
 
 	if (r != RESULT_NONE)
-		return (r);
+		return (r == RESULT_OK && unwanted && is_starting(p->needed_by) ? WAIT_PEER : r);
 	if (!unwanted && !was_consumed(s, m))
 		return (RESULT_OK);
 	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
+}
+
+/* A consumer without a filter needs all messages from its next one on. */
+static bool
+needs_the_rest(struct js_consumer *c, uint64_t seq)
+{
+	unsigned filters;
+
+	(void)consumer_filters(c->config, &filters);
+	return (filters == 0 && seq >= next_of(c));
 }
 
 static enum result
@@ -356,6 +383,8 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 		if (r == RESULT_OK) {
 			*seq = m.seq + 1;
 			retention_end_inquiry(p);
+			if (p->needed_by != NULL && needs_the_rest(p->needed_by, *seq))
+				r = RESULT_NONE;
 		}
 	}
 	if (s->js->now < s->withdrawal_until && s->log->status(s).proposed > proposed)

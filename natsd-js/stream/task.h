@@ -47,10 +47,11 @@ void task_resume_sweeps(struct js_stream *);
  * would evict messages that other consumers need, or refuse new ones.
  *
  * task_sweep_precedes_limits - WAIT_STREAM: there is such a sweep.  RESULT_ERROR: a disk fault stops it.
- *	RESULT_OK: there is none that this server may run.
- * task_sweep_delays_update - there is one, and the limits of this configuration may remove messages.
+ *	RESULT_OK: there is none that this server may run.  The request, if any, does not wait for sweeps
+ *	that are queued after it, so that many deletions cannot hold it up for ever.
+ * task_sweep_delays_update - there is one, and this configuration may remove messages, or forbids that.
  */
-enum result task_sweep_precedes_limits(const struct js_stream *);
+enum result task_sweep_precedes_limits(const struct js_stream *, const struct request *);
 bool task_sweep_delays_update(const struct js_stream *, const struct stream_config *);
 
 /* task_find_start - searches for a new consumer's first message, and keeps the stream unchanged

@@ -20,6 +20,8 @@
 #define SWEEP_GAP_MAX 4096u
 /* As in nats-server, the request after a consumer's deletion finds nothing of a backlog of up to this many messages. */
 #define SHORT_BACKLOG 100000u
+/* Limits wait this long for a suspended sweep.  Each new consumer of a replicated stream suspends it briefly. */
+#define SUSPENSION_NS (4 * NS_PER_S)
 
 /* ---- one slice ---- */
 
@@ -65,6 +67,7 @@ task_joins_sweep(struct task *list, const struct task *t)
 			continue;
 		other->seq = MIN(other->seq, t->seq);
 		other->keep = MAX(other->keep, t->keep);
+		other->is_review &= t->is_review;
 		return (true);
 	}
 	return (false);
@@ -77,7 +80,7 @@ postpone(struct js_stream *s, const struct task *t)
 {
 	struct task *first = STAILQ_FIRST(&s->background_sweeps.list);
 	struct task rest = { .kind = t->kind, .filter = stream_is_replicated(s) ? FILTER_ALL : t->filter, .seq = t->seq,
-		.keep = t->keep };
+		.keep = t->keep, .is_review = t->is_review };
 
 	if (first == NULL || !task_joins_sweep(STAILQ_NEXT(first, link), &rest)) {
 		struct task *copy = task_copy(s, &rest);
@@ -89,8 +92,7 @@ postpone(struct js_stream *s, const struct task *t)
 	task_resume_sweeps(s);
 }
 
-/* Runs a slice of the first sweep.  If a disk fault stops that, the others get their turn before its retry.
- * RESULT_OK: task_resume_sweeps will be called once the Raft log has room. */
+/* Runs a slice of the first sweep.  If a disk fault stops that, the others get their turn before its retry. */
 static enum result
 advance_background(struct js_stream *s, struct task *t)
 {
@@ -108,7 +110,7 @@ advance_background(struct js_stream *s, struct task *t)
 	t->has_failed = r != RESULT_OK && !is_unfinished(r);
 	js_signal(s->js, WAIT_STREAM);
 	if (is_unfinished(r))
-		return (r == WAIT_PEER ? RESULT_OK : r);
+		return (r);
 	STAILQ_REMOVE_HEAD(&s->background_sweeps.list, link);
 	if (r != RESULT_OK && task_outlasts(s, t, &err)) {
 		task_drop_progress(t);
@@ -122,16 +124,30 @@ advance_background(struct js_stream *s, struct task *t)
 	return (RESULT_AGAIN);
 }
 
-/* Work that waits for a sweep does not wait for a suspended one. */
+/* While a sweep is suspended, its timer only ends the wait of the limits. */
+static void
+track_suspension(struct js_stream *s)
+{
+	int64_t *until = &s->background_sweeps.awaited_until;
+
+	if (*until == 0)
+		*until = s->js->now + SUSPENSION_NS;
+	if (s->js->now < *until)
+		timer_advance(&s->lane->background, &s->background_sweeps.timer, *until);
+	js_signal(s->js, WAIT_STREAM);
+}
+
 static bool
 may_advance(struct js_stream *s)
 {
 	if (STAILQ_EMPTY(&s->background_sweeps.list))
 		return (false);
-	if (!retention_is_suspended(s))
-		return (!awaits_removals(s));
-	js_signal(s->js, WAIT_STREAM);
-	return (false);
+	if (retention_is_suspended(s)) {
+		track_suspension(s);
+		return (false);
+	}
+	s->background_sweeps.awaited_until = 0;
+	return (!awaits_removals(s));
 }
 
 static void
@@ -146,16 +162,18 @@ on_timer(struct timer *timer)
 	js_stream_at_work(s, WORK_TIMER);
 	if ((r = js_stream_ready(s, 0)) == RESULT_OK)
 		r = stream_should_pause(s->stored) ? WAIT_ROOM : advance_background(s, t);
-	timer_resume(&s->lane->background, timer, r, s->js->now);
+	if (r == WAIT_PEER) /* task_resume_sweeps usually comes sooner */
+		timer_advance(&s->lane->background, timer, s->js->now + WAIT_LIMIT_NS);
+	else
+		timer_resume(&s->lane->background, timer, r, s->js->now);
 }
 
 void
 task_resume_sweeps(struct js_stream *s)
 {
-	if (!may_advance(s))
-		return;
 	s->background_sweeps.timer.fire = on_timer;
-	timer_advance(&s->lane->background, &s->background_sweeps.timer, s->js->now + 1);
+	if (may_advance(s))
+		timer_advance(&s->lane->background, &s->background_sweeps.timer, s->js->now + 1);
 }
 
 void
@@ -165,14 +183,15 @@ task_postpone_sweep(struct js_stream *s, uint64_t seq)
 }
 
 enum result
-task_sweep_precedes_limits(const struct js_stream *s)
+task_sweep_precedes_limits(const struct js_stream *s, const struct request *rq)
 {
+	int64_t until = s->background_sweeps.awaited_until;
 	const struct task *t;
 
 	STAILQ_FOREACH(t, &s->background_sweeps.list, link) {
-		if (t->kind != TASK_SWEEP_UNWANTED)
+		if (t->kind != TASK_SWEEP_UNWANTED || t->is_review || (rq != NULL && rq->parked_at != 0 && rq->parked_at < t->queued_at))
 			continue;
-		if (!s->log->status(s).leads || retention_lacks_consumers(s))
+		if (!s->log->status(s).leads || (until != 0 && s->js->now >= until))
 			break;
 		return (t->has_failed ? RESULT_ERROR : WAIT_STREAM);
 	}
@@ -182,8 +201,9 @@ task_sweep_precedes_limits(const struct js_stream *s)
 bool
 task_sweep_delays_update(const struct js_stream *s, const struct stream_config *c)
 {
-	return (task_sweep_precedes_limits(s) == WAIT_STREAM &&
-	    ((c->max_msgs > 0 && stream_messages(s->stored) > (uint64_t)c->max_msgs) ||
+	return (task_sweep_precedes_limits(s, NULL) == WAIT_STREAM &&
+	    (c->retention != s->config->retention || c->sealed != s->config->sealed ||
+	    (c->max_msgs > 0 && stream_messages(s->stored) > (uint64_t)c->max_msgs) ||
 	    (c->max_bytes > 0 && stream_bytes(s->stored) > (uint64_t)c->max_bytes) ||
 	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject)));
 }

@@ -8,6 +8,7 @@ when the first message is gone, and makes almost no room before its end.
 from harness import equal
 from harness.cluster import PATIENCE, Shared
 from harness.jetstream import becomes, has, in_batch, settings
+from harness.operate import reload
 from harness.scenario import Scenario, Troupe, single_servers
 
 NEEDED, UNNEEDED, MORE = 110000, 100, 20
@@ -126,6 +127,41 @@ def a_lower_limit_waits(js, config):
 
 
 @everywhere
+def a_change_of_retention_waits(js, config):
+	fill(js, config)
+	begin_sweep(js)
+	js.stream(verb="UPDATE", **config | {"retention": "limits"})
+	keeps_the_needed(js, 0)
+
+
+@everywhere
+def publishes_go_on_waiting_while_consumers_are_created(js, config):
+	fill(js, config | {"max_msgs": ALL})
+	begin_sweep(js)
+	replies = js.listen()
+	for _ in range(MORE):
+		js.post("s.0", reply=replies.subject)
+	for n in range(10):
+		js.post(f"$JS.API.CONSUMER.CREATE.S.N{n}", {"stream_name": "S", "config": {"durable_name": f"N{n}", "deliver_policy": "new"}},
+		        reply=replies.subject)
+	equal([m.text for m in replies.take(MORE + 10) if "error" in m.json], [])
+	keeps_the_needed(js, MORE)
+
+
+@everywhere
+def a_sweep_ends_where_a_consumer_without_a_filter_needs_the_rest(js, config):
+	js.stream(**config)
+	for name in "GONE", "C":
+		js.consumer(name)
+	js.fill(6)
+	first, _, third = js.fetch(3)
+	js.ack(first)
+	js.ack(third)
+	js.api("CONSUMER.DELETE.S.GONE")
+	becomes(lambda: [m.seq for m in js.contents()], [2, 4, 5, 6])
+
+
+@everywhere
 def a_purge_that_keeps_messages_waits(js, config):
 	fill(js, config)
 	begin_sweep(js)
@@ -140,5 +176,15 @@ def the_sweep_outlives_a_crash(js):
 	keeps_the_needed(js, 1 + MORE)
 
 
-troupe.add(Scenario("the_sweep_outlives_a_crash", the_sweep_outlives_a_crash, settings(), limits=None, natsd_only=True))
+def publishes_wait_at_the_limit_of_their_account(js):
+	fill(js, {"retention": "interest"})
+	reload(js.server, LIMITED.replace("max_file: 1GB", f"max_file: {js.state()['bytes'] + 1}"))
+	begin_sweep(js)
+	js.pipeline([("s.0", b"")] * MORE)
+	keeps_the_needed(js, MORE)
+
+
+LIMITED = settings(other="accounts { A { users: [{user: a, pass: a}], jetstream { max_file: 1GB } } }\nno_auth_user: a")
+for single, text in (the_sweep_outlives_a_crash, settings()), (publishes_wait_at_the_limit_of_their_account, LIMITED):
+	troupe.add(Scenario(single.__name__, single, text, limits=None, natsd_only=True))
 shared.main()
