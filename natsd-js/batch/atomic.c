@@ -157,6 +157,13 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 	return (0);
 }
 
+/* A commit that has had to release its stream does not hold it again before the sweep ends, which a hold would stop. */
+static bool
+awaits_sweep(struct request *rq, const struct batch *b)
+{
+	return (b != NULL && b->commit != NULL && !hold_is_own(rq) && request_defer(rq, task_sweep_precedes_limits(rq->stream, rq)));
+}
+
 void
 batch_take_atomic(struct request *rq, struct publish *p)
 {
@@ -164,7 +171,7 @@ batch_take_atomic(struct request *rq, struct publish *p)
 	bool commits = p->h->batch_commit.p != NULL;
 	uint64_t seq = 0;
 
-	if (commits && !hold_may_begin(rq))
+	if (commits && (awaits_sweep(rq, b) || !hold_may_begin(rq)))
 		return;
 	if (hold_is_own(rq)) {
 		(void)batch_strip_level(p);

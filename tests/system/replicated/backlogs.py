@@ -110,12 +110,14 @@ def publishes_wait_at_the_limit_of_their_subject(js, config):
 
 @everywhere
 def an_atomic_batch_waits_at_the_limit(js, config):
-	fill(js, config | {"max_msgs": ALL})
-	for n in range(1, MORE):
+	"""Its commit holds the stream for several slices before it reaches the limit."""
+	count = 1000
+	fill(js, config | {"max_msgs": ALL + count - MORE})
+	for n in range(1, count):
 		js.request("s.0", headers=in_batch("b", n))
 	begin_sweep(js)
-	js.store("s.0", headers=in_batch("b", MORE, "1"))
-	keeps_the_needed(js, MORE)
+	js.store("s.0", headers=in_batch("b", count, "1"))
+	keeps_the_needed(js, count)
 
 
 @everywhere
