@@ -52,12 +52,13 @@ json_of(const char *format, ...)
 const char *
 wall_text(int64_t time)
 {
-	time_t seconds = (WALL_ORIGIN + time - TIME_ORIGIN) / SECONDS;
+	int64_t wall = WALL_ORIGIN + time - TIME_ORIGIN; /* `time` is negative once the clock is set back far */
+	time_t seconds = wall / SECONDS;
 	char text[32];
 	struct tm tm;
 
 	(void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
-	return (text_of("%s.%09" PRId64 "Z", text, time % SECONDS));
+	return (text_of("%s.%09" PRId64 "Z", text, wall % SECONDS));
 }
 
 int64_t
