@@ -55,25 +55,29 @@ judge_wait(const struct request *rq, bool has_timed_out)
 	    "#%u, sent at %.6f, has no reply, and no fault affects it", rq->number, seconds_of(rq->sent_at));
 }
 
-/* The checkpoint after a start rewrites a damaged file.  If another fault comes first, the next start reports it again. */
+/* When the server began its first undisturbed `span` after the damage. */
 static int64_t
-last_start_with(const struct trouble *damage, const struct server *s)
+calm_since(const struct trouble *damage, const struct server *s, int64_t span)
 {
 	const struct scope server = { .servers = 1u << s->index };
 	int64_t at = damage->healed_at, next;
 
-	while (at != NEVER && (next = last_trouble(&server, 0, LOSES_REPLIES, at + CHECKPOINT_NS)) > at)
+	while (at != NEVER && (next = last_trouble(&server, 0, LOSES_REPLIES, at + span)) > at)
 		at = next;
 	return (at);
 }
 
-/* A follower compares itself with its leader for some seconds before it says that it differs. */
+/*
+ * The checkpoint after a start rewrites a damaged file.  If another fault comes first, the next start reports it again.
+ * A follower compares itself with its leader for some seconds before it says that it differs; a fault delays that too.
+ */
 static bool
-may_be_damaged(const struct server *s)
+may_be_damaged(const struct server *s, bool differs)
 {
 	EACH_TROUBLE(t)
 		if ((t->harms & DAMAGES_DATA) != 0 && (t->servers & 1u << s->index) != 0 &&
-		    (t->healed_at >= now() - COMPARING_NS || last_start_with(t, s) >= now()))
+		    (t->healed_at >= now() - COMPARING_NS || calm_since(t, s, CHECKPOINT_NS) >= now() ||
+		    (differs && calm_since(t, s, COMPARING_NS) >= now() - COMPARING_NS)))
 			return (true);
 	return (false);
 }
@@ -82,11 +86,11 @@ void
 judge_log(const struct program *p, struct str line)
 {
 	static const char *const signs[] = { "damaged", "differs from", "has lost", "malformed", "contradict" };
-	bool reports_damage = false;
+	bool reports_damage = false, differs = memmem(line.p, line.n, "differs from", strlen("differs from")) != NULL;
 
 	for (unsigned i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
 		reports_damage |= memmem(line.p, line.n, signs[i], strlen(signs[i])) != NULL;
-	JUDGE_UNLESS(may_be_damaged(p->server), RULE_REPAIRED, NULL, reports_damage, "natsd-%s of %s logs: " STR_FMT,
+	JUDGE_UNLESS(may_be_damaged(p->server, differs), RULE_REPAIRED, NULL, reports_damage, "natsd-%s of %s logs: " STR_FMT,
 	    role_name(p->role), p->server->label, STR_ARG(line));
 }
 
