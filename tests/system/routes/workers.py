@@ -57,8 +57,9 @@ def a_reply_is_parsed_behind_the_subscriptions_before_it(server):
 		true(b"RMSG A stream.%d " % i in route.until(b"RMSG A s.0.0 "), "the message that follows the reply")
 
 
-@case()
+@case(ALONE + ACCOUNTS + "ping_max: 100")
 def both_orders_hold_through_restarts_of_the_front(server):
+	"""The long form can take over a minute, in which the test answers no PING on the idle routes."""
 	pool, system = join(server)
 	system.send("RS+ ask\r\n")
 	system.flush()
