@@ -19,7 +19,9 @@
 #define FORGETTING_NS (150 * SECONDS) /* served requests and deleted groups are remembered for a while */
 #define SPARE_FILE_BYTES (16 << 20)   /* the segments of a journal are reused */
 #define SPARE_VOLATILE_BYTES (8 << 20)
-#define INDEX_PAGES 128		      /* LMDB keeps those of its largest transaction */
+/* LMDB keeps the pages of its largest transaction, which grows with the streams and their subjects. */
+#define INDEX_PAGES 32
+#define WIDE_INDEX_PAGES 128
 
 static const struct heap slack[PROGRAMS_EACH] = { [JS] = { 80, 6 << 20 }, [RAFT] = { 16, 4 << 20 } };
 
@@ -116,7 +118,7 @@ static const char *
 find_memory(void)
 {
 	for (unsigned i = 0; i < PROGRAMS_EACH; i++) {
-		int64_t pages = i == JS && planned(FEATURE_WIDE) && cluster.servers == 1 ? INDEX_PAGES : 0;
+		int64_t pages = i != JS || cluster.servers > 1 ? 0 : planned(FEATURE_WIDE) ? WIDE_INDEX_PAGES : INDEX_PAGES;
 		struct heap h = largest_heap(i);
 
 		h = (struct heap){ h.blocks - first_heap[i].blocks, h.bytes - first_heap[i].bytes };
