@@ -60,6 +60,7 @@ def load(c):
 		c.hosts(f"S{i}.C")
 	c.exchange_fresh_marks(c.js)
 	clients, stop = [Client(c, c.servers[i - 2], f"S{i}") for i in range(3)], threading.Event()
+	eventually(lambda: all(node.terms() == c.servers[0].terms() for node in c.servers), "each member to know each term")
 	terms = [node.terms() for node in c.servers]
 	c.use_default_timing()
 	with ThreadPoolExecutor(3) as pool:
