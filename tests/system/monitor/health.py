@@ -72,8 +72,15 @@ def is_expired(quote):
 	return [{"type": "ACCOUNT", "account": TENANT, "error": f"JetStream account {quote}{TENANT}{quote} is expired"}]
 
 
+def answer_to_login(server):
+	with claims.attempt(server, claims.user(claims.A)) as client:
+		return client.line()
+
+
 def renew(server):
+	"""The first reply to the push may come from another member, before this one has the JWT."""
 	claims.push(server, claims.account(claims.A, limits=claims.JETSTREAM, iat=claims.ISSUED + 2))
+	becomes(lambda: answer_to_login(server), b"PONG")
 	with claims.login(server, claims.user(claims.A)) as client:
 		becomes(lambda: claims.ask(client, "$JS.API.STREAM.INFO.S").get("state", {}).get("messages"), 1, PATIENCE)
 
