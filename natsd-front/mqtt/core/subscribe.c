@@ -31,6 +31,7 @@ struct mqtt_change {
 	struct item {
 		char *key; /* NULL: the filter is invalid */
 		bool wants_retained;
+		bool is_repeat; /* the session had this filter at this QoS before */
 	} items[];
 };
 
@@ -173,6 +174,10 @@ unsubscribe(struct mqtt_session *s, size_t item)
 	return (MQTT_OK);
 }
 
+/*
+ * Only a subscription that JetStream has refused to set up is removed.  Without such an answer its consumer
+ * may exist, with a backlog, and may already serve the client on another server.
+ */
 static void
 on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -185,7 +190,10 @@ on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 	    "Unable to add JetStream consumer for subscription on %s: err=%s",
 	    quote(str_of(s->change->items[call->tag].key), key), quote(str_of(r->error), why));
 	s->change->codes[call->tag] = MQTT_FAILED;
-	(void)unsubscribe(s, call->tag);
+	if (s->failed || r->code == 0 || r->code == MQTT_JS_NO_LEADER)
+		mqtt_session_fail(s, "unable to subscribe", r->error);
+	else if (!s->change->items[call->tag].is_repeat)
+		(void)unsubscribe(s, call->tag);
 }
 
 /*
@@ -211,7 +219,8 @@ static unsigned
 subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identifier)
 {
 	struct mqtt_filter *f = filter_of(s, item);
-	unsigned skips_retained = MQTT_RETAINED_NEVER | (f != NULL ? MQTT_RETAINED_IF_NEW : 0);
+	bool is_known = f != NULL;
+	unsigned skips_retained = MQTT_RETAINED_NEVER | (is_known ? MQTT_RETAINED_IF_NEW : 0);
 	uint32_t consumers = s->consumers;
 	enum mqtt_code code;
 
@@ -221,6 +230,7 @@ subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identif
 	 * members, which QoS 2 forbids. */
 	if (MQTT_MAX_QOS(options) == 2 && (f->shared || mqtt_options(s->tenant)->mqtt_downgrade_qos2))
 		options--;
+	s->change->items[item].is_repeat = is_known && MQTT_MAX_QOS(f->options) == MQTT_MAX_QOS(options);
 	code = mqtt_filter_set(f, options, identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
 	if (code == MQTT_OK && s->consumers > consumers)
 		code = check_quota(s);

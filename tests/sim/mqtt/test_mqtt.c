@@ -148,7 +148,36 @@ START_TEST(a_will_that_waits_through_a_hand_over_is_stored_once)
 }
 END_TEST
 
+/* Many clients subscribe again after each CONNECT. */
+START_TEST(a_subscribe_that_times_out_deletes_no_consumer)
+{
+	struct sim *sim = sim_new(0, 1 + (unsigned)_i);
+	struct sim_client *c = sim->clients;
+
+	c->publish_qos = c->subscribe_qos = 1;
+	(void)connect_to_first(c);
+	client_subscribe(c);
+	sim_run(sim, 500);
+	ck_assert_uint_eq(jetstream_consumers(sim->jetstream, false), 1);
+	server_cut(sim->servers, 6000);
+	c->wants_subscription = false;
+	client_subscribe(c);
+	sim_run(sim, 20000);
+	ck_assert_uint_eq(jetstream_consumers(sim->jetstream, false), 1);
+	sim_free(sim);
+}
+END_TEST
+
+/* A server is cut off amid a SUBSCRIBE, and its client goes on with the new consumer elsewhere. */
+START_TEST(a_server_that_was_cut_off_keeps_the_consumer_of_a_moved_session)
+{
+	chaos_run(0x467596967, false);
+}
+END_TEST
+
 UNIT_MAIN("mqtt",
+	tcase_add_loop_test(tc, a_subscribe_that_times_out_deletes_no_consumer, 0, 2);
+	tcase_add_test(tc, a_server_that_was_cut_off_keeps_the_consumer_of_a_moved_session);
 	tcase_add_test(tc, a_missed_move_leaves_no_member_behind);
 	tcase_add_loop_test(tc, a_will_that_waits_through_a_hand_over_is_stored_once, 0, 3);
 	tcase_add_test(tc, a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60);
