@@ -176,7 +176,8 @@ unsubscribe(struct mqtt_session *s, size_t item)
 
 /*
  * Only a subscription that JetStream has refused to set up is removed.  Without such an answer its consumer
- * may exist, with a backlog, and may already serve the client on another server.
+ * may exist, with a backlog, and may already serve the client on another server.  A repeated
+ * subscription stays too, unless the refusal shows that its consumer is gone.
  */
 static void
 on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
@@ -190,9 +191,10 @@ on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 	    "Unable to add JetStream consumer for subscription on %s: err=%s",
 	    quote(str_of(s->change->items[call->tag].key), key), quote(str_of(r->error), why));
 	s->change->codes[call->tag] = MQTT_FAILED;
+	s->change->items[call->tag].wants_retained = false;
 	if (s->failed || r->code == 0 || r->code == MQTT_JS_NO_LEADER)
 		mqtt_session_fail(s, "unable to subscribe", r->error);
-	else if (!s->change->items[call->tag].is_repeat)
+	else if (!s->change->items[call->tag].is_repeat || r->code == MQTT_JS_TOO_MANY_CONSUMERS)
 		(void)unsubscribe(s, call->tag);
 }
 

@@ -125,6 +125,16 @@ def retained_messages_need_no_consumer(server):
 	equal(len(Device(server).subscribe("kept/#").drain()), 60)
 
 
+@test(config=config(rest="no_auth_user: u, accounts { A { jetstream { max_consumers: 1 }, users: [{user: u, password: p}] } }"), natsd_only=True)
+def a_repeated_subscription_ends_if_its_consumer_is_gone_and_refused(server):
+	d = Device(server, "d", clean=False).subscribe("a", 1)
+	api(server, "CONSUMER.DELETE.$MQTT_msgs." + consumers(server)[0]["name"])
+	api(server, "CONSUMER.CREATE.$MQTT_msgs.c", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+	equal(list(d.request({"a": 1})), [0x80])
+	d.leave()
+	true(Device(server, "d", clean=False).present, "the session is resumed")
+
+
 @test(server=False, natsd_only=True)
 def many_retained_topics_keep_the_leaf_connection():
 	limit = "\nmax_payload: 4000"
