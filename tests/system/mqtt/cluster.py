@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import signal
+from pathlib import Path
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -158,6 +159,13 @@ def a_message_to_a_leader_that_fails_is_sent_again():
 		becomes(lambda: display.message().payload, "second", 30)
 
 
+def stop_threads(pid):
+	"""On a busy machine they run on after the signal.  A leader could then begin a delivery, which is repeated only after ack_wait."""
+	os.kill(pid, signal.SIGSTOP)
+	wait_until(lambda: all(stat.read_text().rpartition(") ")[2][0] == "T" for stat in Path(f"/proc/{pid}/task").glob("*/stat")),
+	           "all threads to stop")
+
+
 @test(server=False, natsd_only=True)
 def later_messages_follow_one_that_is_sent_again():
 	with cluster(None, None, None) as servers:
@@ -169,7 +177,7 @@ def later_messages_follow_one_that_is_sent_again():
 		def offer():
 			sent.append(sensor.offer("heat", str(len(sent)), 1, id=len(sent) + 1))
 			return leader_of_messages(stays) not in (None, name)
-		os.kill(leader.roles()["front"], signal.SIGSTOP)
+		stop_threads(leader.roles()["front"])
 		wait_until(offer, "another leader", 30, every=0.05)
 		offer()
 		leader.kill()
