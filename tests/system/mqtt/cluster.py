@@ -5,9 +5,9 @@ import json
 import os
 import shutil
 import signal
-from pathlib import Path
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from harness import Server, Skip, becomes, equal, main, read_text, test, true, wait_until
 from harness.mqtt import (
