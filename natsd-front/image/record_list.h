@@ -365,6 +365,7 @@ RECORD(mqtt_session,
 	FIELD(bool, amendable) FIELD(bool, dirty) FIELD(bool, will_stored)
 	FIELD(bool, backlog_stored) FIELD(bool, has_releases) FIELD(bool, ledger_exists)
 	FIELD(bool, ledger_dirty)
+	SINCE(4, uint64_t, ledger_seq)
 )
 
 RECORD(mqtt_will,

@@ -198,7 +198,7 @@ pack_session(const struct mqtt_session *s, const struct mqtt_packer *out)
 	    .owner = s->owner, .issued = s->issued, .expiry_s = s->expiry_s, .left_ms = s->left_ms, .taken_over = s->taken_over,
 	    .amendments = s->amendments, .amendable = s->amendable, .dirty = s->dirty, .will_stored = s->will_stored,
 	    .backlog_stored = s->backlog_stored, .has_releases = s->releases.name[0] != '\0', .last_id = s->last_id,
-	    .ledger_token = s->ledger.token, .ledger_exists = s->ledger.exists, .ledger_dirty = s->ledger.dirty || s->ledger.writing });
+	    .ledger_token = s->ledger.token, .ledger_exists = s->ledger.seq != 0, .ledger_dirty = s->ledger.dirty, .ledger_seq = s->ledger.seq });
 	if (mqtt_will_pack(s, &will))
 		out->put(out->ctx, IMAGE_MQTT_WILL, &will);
 	NAME_LIST_FOREACH(f, &s->filters)

@@ -3,9 +3,9 @@
  * front; inherit.h reads that.
  *
  * The caller sets broker->retiring, and then passes in no more client packets.  The broker stops
- * its timers, its scan of stored sessions, claiming Wills and fetching retained messages, so its
- * JetStream requests come to an end.  Deliveries keep arriving until the last moment, but the next
- * front can repeat any request that they cause from their saved state.
+ * its timers, its scan of stored sessions, claiming Wills, writing ledgers and fetching retained
+ * messages, so its JetStream requests come to an end.  Deliveries keep arriving until the last
+ * moment, but the next front can repeat any request that they cause from their saved state.
  */
 #ifndef FRONT_MQTT_CORE_BROKER_PACK_H
 #define FRONT_MQTT_CORE_BROKER_PACK_H

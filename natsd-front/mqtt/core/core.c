@@ -148,12 +148,13 @@ mqtt_broker_free(struct mqtt_broker *b)
 static void
 on_finished(const struct mqtt_call *call)
 {
-	const struct mqtt_device *d = mqtt_call_device(call);
+	const struct mqtt_device *d;
 
-	if (d != NULL)
-		mqtt_deliveries_launch(d->session);
+	/* The session goes first: its events would never get a turn between one ledger write and the next. */
 	if (call->session != NULL)
 		mqtt_session_proceed(call->session);
+	if ((d = mqtt_call_device(call)) != NULL)
+		mqtt_deliveries_launch(d->session);
 	if (call->tenant->sweep_due)
 		mqtt_sweep(call->tenant);
 }

@@ -10,6 +10,7 @@
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/topic_filter.h"
 #include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/session.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/sweep.h"
@@ -77,7 +78,7 @@ on_session(struct mqtt_tenant *t, const struct image_mqtt_session *r, struct err
 	s->backlog_stored = r->backlog_stored;
 	s->last_id = r->last_id;
 	s->ledger.token = r->ledger_token;
-	s->ledger.exists = r->ledger_exists;
+	s->ledger.seq = r->ledger_exists && r->ledger_seq == 0 ? MQTT_LEDGER_UNKNOWN : r->ledger_seq;
 	s->ledger.dirty = r->ledger_dirty;
 	s->ledger.written = s->ledger.stored = 1;
 	if (r->has_releases)

@@ -24,76 +24,94 @@ subject_of(const struct mqtt_session *s, char out[LEDGER_SUBJECT_MAX])
 void
 mqtt_ledger_clear(struct mqtt_session *s, bool erase)
 {
+	if (!erase)
+		s->ledger.seq = 0;
+	s->ledger.token = 0;
+	s->ledger.dirty = false;
+}
+
+void
+mqtt_ledger_delete_obsolete(struct mqtt_session *s)
+{
+	const struct mqtt_call call = { .session = s };
 	char subject[LEDGER_SUBJECT_MAX];
 
-	if (erase && s->ledger.exists)
-		mqtt_purge(s->tenant, MQTT_SESSIONS, subject_of(s, subject), &(struct mqtt_call){ .session = s });
-	s->ledger.token = 0;
-	s->ledger.exists = s->ledger.dirty = s->ledger.writing = false;
+	if (s->ledger.token != 0 || s->ledger.seq == 0)
+		return;
+	if (s->ledger.seq == MQTT_LEDGER_UNKNOWN)
+		mqtt_purge(s->tenant, MQTT_SESSIONS, subject_of(s, subject), &call);
+	else
+		mqtt_delete(s->tenant, MQTT_SESSIONS, s->ledger.seq, &call);
+	s->ledger.seq = 0;
 }
 
 /* ---- writing ---- */
 
 static void
-write_version(struct mqtt_session *s, struct mqtt_call call)
+on_written(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	char subject[LEDGER_SUBJECT_MAX];
+	struct mqtt_session *s = call->session;
+
+	s->ledger.writing = false;
+	if (r->error == NULL) {
+		s->ledger.seq = mqtt_json_number(r->json, "seq");
+		s->ledger.stored = call->tag;
+		if (s->device == NULL)
+			mqtt_ledger_suspend(s);
+	} else if (mqtt_is_conflict(r) && s->device != NULL && !s->device->accepted && s->conflicts++ < MQTT_CONFLICTS_MAX) {
+		s->save_conflicted = true;
+	} else if (s->peer_seq <= s->seq) { /* otherwise the takeover by another server is handled next */
+		mqtt_session_fail(s, "unable to store packet identifiers", r->error);
+	}
+}
+
+static void
+write_version(struct mqtt_session *s, uint64_t device)
+{
+	char subject[LEDGER_SUBJECT_MAX], headers[MQTT_EXPECTATION_MAX];
 	const struct mqtt_flight *f;
 	struct buf text = MQTT_BUF;
 	int rc = buf_addf(&text, "%u\n", s->ledger.token);
 
 	TAILQ_FOREACH(f, &s->ledger.flights, ledger_link)
 		rc |= buf_addf(&text, "%u %s\n", f->id, f->ack_subject != NULL ? f->ack_subject : "");
-	call.tag = ++s->ledger.written;
-	call.unparsed = true;
 	if (rc == 0)
-		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = subject_of(s, subject),
-		    .payload = buf_str(&text) }, &call);
-	else if (s->device != NULL)
-		mqtt_close_no_memory(s->device, "its packet identifiers");
-	s->ledger.exists = true;
+		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = subject_of(s, subject), .payload = buf_str(&text),
+		    .headers = s->ledger.seq != MQTT_LEDGER_UNKNOWN ? mqtt_expectation(s->ledger.seq, headers) : STR_NONE },
+		    &(struct mqtt_call){ .done = on_written, .session = s, .device = device, .tag = ++s->ledger.written });
+	else
+		mqtt_session_fail(s, "unable to store packet identifiers", "out of memory");
+	s->ledger.dirty = false;
+	s->ledger.writing = !s->failed;
 	buf_free(&text);
 }
 
-static void
-on_flushed(const struct mqtt_call *call, const struct mqtt_reply *r)
+static bool
+needs_write(const struct mqtt_session *s)
 {
-	struct mqtt_device *d = mqtt_call_device(call);
-
-	if (d != NULL && r->error != NULL) {
-		mqtt_refuse(d, MQTT_FAILED, "unable to store packet identifiers");
-	} else if (d != NULL) {
-		d->session->ledger.stored = call->tag;
-		d->session->ledger.writing = false;
-	}
+	return (s->ledger.dirty && !s->ledger.writing && !s->foreign && !s->failed && s->peer_seq <= s->seq);
 }
 
+/* A hand-over waits for each write, so the next front makes those that become due meanwhile. */
 void
 mqtt_ledger_flush(struct mqtt_session *s)
 {
-	if (!s->ledger.dirty || s->ledger.writing)
-		return;
-	write_version(s, (struct mqtt_call){ .done = on_flushed, .device = s->device->number, .resumable = true });
-	s->ledger.dirty = false;
-	s->ledger.writing = true;
-}
-
-static void
-on_suspended(const struct mqtt_call *call, const struct mqtt_reply *r)
-{
-	if (r->error != NULL)
-		return;
-	call->session->ledger.stored = call->tag;
-	call->session->ledger.dirty = false;
+	if (needs_write(s) && !s->tenant->broker->retiring)
+		write_version(s, s->device->number);
 }
 
 void
 mqtt_ledger_suspend(struct mqtt_session *s)
 {
-	s->ledger.dirty |= s->ledger.writing;
-	s->ledger.writing = false;
-	if (s->ledger.dirty && (s->device == NULL || s->device->accepted) && !s->foreign && !s->failed)
-		write_version(s, (struct mqtt_call){ .done = on_suspended, .session = s });
+	if (needs_write(s) && (s->device == NULL || s->device->accepted))
+		write_version(s, 0);
+}
+
+void
+mqtt_ledger_claim(struct mqtt_session *s)
+{
+	if (s->device != NULL && mqtt_has_peers(s->tenant) && (s->ledger.token != 0 || s->ledger.seq != 0))
+		write_version(s, 0);
 }
 
 /* ---- reading ---- */
@@ -129,10 +147,9 @@ on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 	struct mqtt_stored m;
 	int rc = mqtt_stored_of(call->tenant, r->json, &m);
 
-	if (rc == 0) {
-		s->ledger.exists = true;
+	s->ledger.seq = rc == 0 ? m.seq : 0;
+	if (rc == 0)
 		rc = restore(s, m.payload);
-	}
 	if (rc != 0 && r->code != MQTT_JS_NO_MESSAGE)
 		mqtt_session_fail(s, "loading packet identifiers",
 		    r->error != NULL ? r->error : "out of memory");
@@ -145,4 +162,13 @@ mqtt_ledger_load(struct mqtt_session *s, uint64_t token)
 		s->ledger.token = (uint32_t)token;
 	mqtt_sessions_get(s->tenant, s->hash, SUFFIX,
 	    &(struct mqtt_call){ .done = on_loaded, .session = s });
+}
+
+void
+mqtt_ledger_reload(struct mqtt_session *s)
+{
+	MQTT_FOREACH_FLIGHT(f, &s->dormant)
+		if (f->listed != 0)
+			mqtt_flight_free(s, f);
+	mqtt_ledger_load(s, s->ledger.token);
 }

@@ -2,6 +2,7 @@
 
 #include "natsd-front/mqtt/core/request.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -341,6 +342,19 @@ mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_c
 }
 
 /* ---- requests ---- */
+
+struct str
+mqtt_expectation(uint64_t seq, char out[MQTT_EXPECTATION_MAX])
+{
+	(void)snprintf(out, MQTT_EXPECTATION_MAX, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%" PRIu64 "\r\n\r\n", seq);
+	return (str_of(out));
+}
+
+bool
+mqtt_is_conflict(const struct mqtt_reply *r)
+{
+	return (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE);
+}
 
 /* Registers a copy of the call.  Returns its id, or 0 without memory. */
 static uint64_t

@@ -18,6 +18,7 @@
 #define MQTT_REPLIES "$MQTT.JSA."
 /* mqtt_api() never resends a purge, since a second one could remove newer messages. */
 #define MQTT_PURGE "STREAM.PURGE."
+#define MQTT_EXPECTATION_MAX 80
 
 enum mqtt_js_error {
 	MQTT_JS_NO_LEADER = 10008,
@@ -84,6 +85,15 @@ struct mqtt_request {
 	struct str reply;
 	struct str headers, payload;
 };
+
+/*
+ * mqtt_expectation - the headers that make a publish fail unless the last message on its subject has
+ * this sequence; 0: unless there is none.
+ *
+ * mqtt_is_conflict - whether it has failed for that reason.
+ */
+struct str mqtt_expectation(uint64_t seq, char out[MQTT_EXPECTATION_MAX]);
+bool mqtt_is_conflict(const struct mqtt_reply *);
 
 /* mqtt_send - queues a request.  The call is NULL if no reply is wanted. */
 void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);

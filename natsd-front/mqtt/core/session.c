@@ -198,6 +198,7 @@ static void
 erase(struct mqtt_session *s)
 {
 	mqtt_record_clear(s, true);
+	mqtt_ledger_delete_obsolete(s);
 	mqtt_amend_purge(s);
 	mqtt_delete(s->tenant, MQTT_SESSIONS, s->seq, &(struct mqtt_call){ .session = s });
 	s->seq = 0;
@@ -420,6 +421,7 @@ step_accept(struct mqtt_session *s)
 {
 	bool fetches;
 
+	mqtt_ledger_delete_obsolete(s);
 	if (s->device == NULL || mqtt_is_closing(s->device))
 		return (MQTT_SETTLED);
 	s->device->accepted = true;
@@ -431,9 +433,37 @@ step_accept(struct mqtt_session *s)
 	return (fetches ? MQTT_FETCHING : MQTT_SETTLED);
 }
 
+static void
+recall_deliveries(struct mqtt_session *s)
+{
+	mqtt_filters_repair(s);
+	mqtt_flights_recall(s, true);
+}
+
+/* Saves the record again, which succeeds only if no other server has taken the session since.  The
+ * ledger that was just read is then not a newer owner's, and may be claimed. */
+static enum mqtt_state
+step_reopen(struct mqtt_session *s)
+{
+	if (s->device == NULL)
+		return (MQTT_SETTLED);
+	recall_deliveries(s);
+	mqtt_record_save(s);
+	return (MQTT_OPENING);
+}
+
+static enum mqtt_state
+step_reload_ledger(struct mqtt_session *s)
+{
+	s->save_conflicted = false;
+	mqtt_ledger_reload(s);
+	return (MQTT_RELOADING_LEDGER);
+}
+
 static enum mqtt_state
 step_opened(struct mqtt_session *s)
 {
+	mqtt_ledger_claim(s);
 	if (settle_will(s))
 		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
 	return (MQTT_ACCEPTING);
@@ -486,12 +516,10 @@ step_open(struct mqtt_session *s)
 		s->will_claim = s->seq;
 	else
 		mqtt_will_end(s, !s->resumed || is_will_due(s));
-	if (s->resumed) {
-		mqtt_filters_repair(s);
-		mqtt_flights_recall(s, true);
-	} else if (s->seq != 0) {
+	if (s->resumed)
+		recall_deliveries(s);
+	else if (s->seq != 0)
 		mqtt_record_clear(s, true);
-	}
 	s->expiry_s = d->expiry_s;
 	s->owner = d->user;
 	s->issued = d->issued;
@@ -600,8 +628,10 @@ next_step(const struct mqtt_session *s)
 		return (step_open);
 	case MQTT_OPENING:
 		return (s->save_conflicted ? step_load : step_opened);
+	case MQTT_RELOADING_LEDGER:
+		return (step_reopen);
 	case MQTT_ACCEPTING:
-		return (step_accept);
+		return (s->save_conflicted ? step_reload_ledger : step_accept);
 	case MQTT_CHANGING:
 		return (step_changed);
 	case MQTT_MEASURING:

@@ -21,7 +21,8 @@
  *
  * Among several servers, a session belongs to the one that saved its record last.  The others learn
  * that from JetStream's reply, and read the record again before a CONNECT or a timer acts on it.
- * If another server saves first, a CONNECT goes back from OPENING to LOADING.
+ * If another server saves first, a CONNECT goes back from OPENING to LOADING.  If the previous owner
+ * has written the ledger meanwhile (qos2_ledger.h), it goes from ACCEPTING over RELOADING_LEDGER to OPENING.
  */
 #ifndef FRONT_MQTT_CORE_SESSION_H
 #define FRONT_MQTT_CORE_SESSION_H

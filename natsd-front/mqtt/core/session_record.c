@@ -4,7 +4,6 @@
 #include "natsd-front/mqtt/core/session_record.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "common/subject/subject.h"
 #include "natsd-front/mqtt/core/amend.h"
@@ -18,8 +17,6 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
 #include "natsd-front/mqtt/core/stream_api.h"
-
-#define CONFLICTS_MAX 3
 
 /* ---- the record's JSON key "retained": the retained messages that are not delivered yet ---- */
 
@@ -246,8 +243,8 @@ encode(struct mqtt_session *s)
 
 /*
  * Handles JetStream's refusal to store a session that another server has changed meanwhile.  A
- * CONNECT in progress loads the session again, up to CONFLICTS_MAX times; an accepted client is
- * disconnected.
+ * CONNECT in progress loads the session again, up to MQTT_CONFLICTS_MAX times; an accepted client
+ * is disconnected.
  */
 static void
 note_conflict(struct mqtt_session *s, const char *why)
@@ -257,14 +254,14 @@ note_conflict(struct mqtt_session *s, const char *why)
 		return;
 	}
 	s->save_conflicted = true;
-	if (s->device->accepted || s->conflicts++ >= CONFLICTS_MAX)
+	if (s->device->accepted || s->conflicts++ >= MQTT_CONFLICTS_MAX)
 		mqtt_session_fail(s, "unable to persist session", why);
 }
 
 static void
 on_saved(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE)
+	if (mqtt_is_conflict(r))
 		note_conflict(call->session, r->error);
 	else if (r->error != NULL)
 		mqtt_session_fail(call->session, "unable to persist session", r->error);
@@ -277,17 +274,14 @@ on_saved(const struct mqtt_call *call, const struct mqtt_reply *r)
 void
 mqtt_record_save(struct mqtt_session *s)
 {
-	char prefix[MQTT_SESSIONS_PREFIX_MAX], headers[80] = "";
+	char prefix[MQTT_SESSIONS_PREFIX_MAX], headers[MQTT_EXPECTATION_MAX];
 	struct str text = encode(s);
 
-	if (s->seq != 0)
-		(void)snprintf(headers, sizeof(headers),
-		    "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%" PRIu64 "\r\n\r\n", s->seq);
 	if (text.n == 0)
 		mqtt_session_fail(s, "unable to persist session", "out of memory");
 	else
 		mqtt_send(s->tenant, &(struct mqtt_request){ mqtt_sessions_prefix(s->tenant, prefix),
-		    str_of(s->hash), .headers = str_of(headers), .payload = text },
+		    str_of(s->hash), .headers = s->seq != 0 ? mqtt_expectation(s->seq, headers) : STR_NONE, .payload = text },
 		    &(struct mqtt_call){ .done = on_saved, .session = s, .saves = true });
 	s->dirty = false;
 }

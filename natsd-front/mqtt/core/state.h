@@ -35,6 +35,7 @@
 #define MQTT_NAME_MAX 48
 #define MQTT_WINDOW 1024u /* packets of a publisher that may wait for their acknowledgement */
 #define MQTT_ALIASES 64u
+#define MQTT_CONFLICTS_MAX 3 /* most times that a CONNECT starts over because another server wrote first */
 #define MQTT_NEVER UINT32_MAX /* a session expiry interval that never ends */
 /* a CONNECT this soon after a takeover of its session is delayed by this time, and then refused */
 #define MQTT_BAN_NS NS_PER_S
@@ -324,19 +325,21 @@ struct mqtt_ledger MEMBERS(
 	 * list is outdated.  0: there is no list */
 	KEPT(uint32_t token, mqtt_session.ledger_token)
 	DERIVED(uint32_t count)
-	KEPT(bool exists, mqtt_session.ledger_exists)
+	/* stream sequence of the stored list; 0: there is none; or MQTT_LEDGER_UNKNOWN */
+	KEPT(uint64_t seq, mqtt_session.ledger_seq)
 	KEPT(bool dirty, mqtt_session.ledger_dirty)
-	KEPT(bool writing, mqtt_session.ledger_dirty)
+	TRANSIENT(bool writing)
 );
 
 /* What a session waits for.  session.h draws the transitions. */
 enum mqtt_state {
 	MQTT_SETTLED, /* idle; open requests, if any, need no further step */
 
-	MQTT_SETTING_UP, /* this and the next four are the steps of a CONNECT */
+	MQTT_SETTING_UP, /* this and the next five are the steps of a CONNECT */
 	MQTT_CONVERTING,
 	MQTT_LOADING,
 	MQTT_OPENING,
+	MQTT_RELOADING_LEDGER,
 	MQTT_ACCEPTING,
 
 	MQTT_CHANGING, /* the first step of a SUBSCRIBE or UNSUBSCRIBE */
@@ -371,7 +374,7 @@ struct mqtt_session MEMBERS(
 	/* Pending events, which are handled once the session's open requests are answered. */
 	/* a step has failed: the session's data in memory is dropped, and must be loaded again */
 	TRANSIENT(bool failed)
-	/* JetStream refused to store the session, since another server had changed it */
+	/* JetStream refused to store the session or its ledger, since another server had changed it */
 	TRANSIENT(bool save_conflicted)
 	/* the stored session must be loaded and checked for expiry, because its timer fired without
 	 * a client or a scan found it */

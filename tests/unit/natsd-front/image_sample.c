@@ -227,7 +227,7 @@ put_sessions(struct sample *s)
 	PUT(MQTT_TENANT, mqtt_tenant, .worker = 1, .account = ACCOUNT_GLOBAL);
 	PUT(MQTT_SESSION, mqtt_session, .client_id = STR("d"), .seq = 1, .owner = 2, .issued = 3, .expiry_s = 60, .amendments = 4,
 	    .ledger_token = 5, .taken_over = IN_MS(-1), .last_id = 7, .amendable = true, .dirty = true, .will_stored = true,
-	    .backlog_stored = true, .has_releases = true, .ledger_exists = true, .ledger_dirty = true);
+	    .backlog_stored = true, .has_releases = true, .ledger_exists = true, .ledger_dirty = true, .ledger_seq = 12);
 	PUT(MQTT_FILTER, mqtt_filter, .key = STR("t.>"), .options = 2, .identifier = 6, .is_started = true);
 	PUT(MQTT_CONSUMER, mqtt_consumer, .filter = STR("t.>"), .part = 1, .name = STR("c"), .deliver_subject = STR("$MQTT.sub.c"),
 	    .ack_wait_ns = NS_PER_S, .max_ack_pending = 8);
