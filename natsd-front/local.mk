@@ -159,6 +159,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/qos2_ledger.c natsd-front/mqtt/core/qos2_ledger.h \
 	natsd-front/mqtt/core/legacy.c natsd-front/mqtt/core/legacy.h \
 	natsd-front/mqtt/core/message.c natsd-front/mqtt/core/message.h \
+	natsd-front/mqtt/core/obsolete.c natsd-front/mqtt/core/obsolete.h \
 	natsd-front/mqtt/core/orphan_consumers.c natsd-front/mqtt/core/orphan_consumers.h \
 	natsd-front/mqtt/core/overwrite.c natsd-front/mqtt/core/overwrite.h \
 	natsd-front/mqtt/core/publish.c natsd-front/mqtt/core/publish.h \

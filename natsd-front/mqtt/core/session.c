@@ -17,6 +17,7 @@
 #include "natsd-front/mqtt/core/flight.h"
 #include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/legacy.h"
+#include "natsd-front/mqtt/core/obsolete.h"
 #include "natsd-front/mqtt/core/session_record.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/setup.h"
@@ -41,6 +42,7 @@ find_or_make(struct mqtt_tenant *t, const char *id)
 	if (s != NULL || (s = calloc(1, sizeof(*s) + size)) == NULL)
 		return (s);
 	s->tenant = t;
+	s->obsolete_consumers = MQTT_BUF;
 	memcpy(s->id, id, size);
 	memcpy(s->hash, &key, sizeof(key));
 	TAILQ_INIT(&s->sent);
@@ -194,14 +196,32 @@ expire_now(struct mqtt_session *s, const char *why)
 	s->expiry_s = 0;
 }
 
-static void
-erase(struct mqtt_session *s)
+static enum mqtt_state
+step_erase(struct mqtt_session *s)
 {
+	if (s->peer_seq > s->seq)
+		return (MQTT_SETTLED);
 	mqtt_record_clear(s, true);
+	mqtt_obsolete_delete(s);
 	mqtt_ledger_delete_obsolete(s);
 	mqtt_amend_purge(s);
 	mqtt_delete(s->tenant, MQTT_SESSIONS, s->seq, &(struct mqtt_call){ .session = s });
 	s->seq = 0;
+	return (MQTT_SETTLED);
+}
+
+/* Among several servers, first stores the session as expired.  That fails if its client has gone on
+ * with it elsewhere, and keeps the client from doing so later. */
+static enum mqtt_state
+expire(struct mqtt_session *s)
+{
+	wheel_stop(s->tenant->broker->timers, &s->timer);
+	if (!mqtt_has_peers(s->tenant) || s->tenant->broker->stopping)
+		return (step_erase(s));
+	s->expiry_s = 0;
+	mqtt_record_save(s);
+	s->due = true; /* so that a failure is followed by another attempt */
+	return (MQTT_EXPIRING);
 }
 
 /* Whether the session's remaining work may be left to the next front: a hand-over has begun, and no
@@ -237,14 +257,11 @@ step_idle(struct mqtt_session *s)
 	if (is_will_due(s))
 		mqtt_will_end(s, true);
 	s->dirty |= s->will_stored && s->will == NULL;
-	if (!is_expired(s)) {
-		set_timer(s);
-		if (s->dirty && s->loaded)
-			mqtt_record_save(s);
-	} else if (s->seq != 0) {
-		wheel_stop(s->tenant->broker->timers, &s->timer);
-		erase(s);
-	}
+	if (is_expired(s))
+		return (s->seq != 0 ? expire(s) : MQTT_SETTLED);
+	set_timer(s);
+	if (s->dirty && s->loaded)
+		mqtt_record_save(s);
 	return (MQTT_SETTLED);
 }
 
@@ -584,6 +601,20 @@ step_take_over(struct mqtt_session *s)
 
 typedef enum mqtt_state step_fn(struct mqtt_session *);
 
+/* Whether the stored record is this server's, and agrees with memory.  No request may be open. */
+static bool
+is_saved(const struct mqtt_session *s)
+{
+	return (!s->dirty && !s->save_conflicted && s->peer_seq <= s->seq);
+}
+
+static enum mqtt_state
+step_delete_obsolete(struct mqtt_session *s)
+{
+	mqtt_obsolete_delete(s);
+	return (s->state);
+}
+
 /* The step for the most urgent pending event; NULL: there is none. */
 static step_fn *
 step_for_event(const struct mqtt_session *s)
@@ -617,6 +648,8 @@ next_step(const struct mqtt_session *s)
 {
 	if (s->failed)
 		return (step_failed);
+	if (mqtt_has_obsolete(s) && is_saved(s))
+		return (step_delete_obsolete);
 	switch (s->state) {
 	case MQTT_SETTLED:
 		break;
@@ -644,6 +677,8 @@ next_step(const struct mqtt_session *s)
 		return (step_backlog_saved);
 	case MQTT_CLAIMING_WILL:
 		return (step_claimed);
+	case MQTT_EXPIRING:
+		return (step_erase);
 	case MQTT_EVICTING:
 		return (step_evict_record);
 	}

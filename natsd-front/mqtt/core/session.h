@@ -11,7 +11,7 @@
  *
  *	saved elsewhere	closes the device, and forgets the session
  *	timer, sweep	reads the record, then goes on as for "device left"
- *	device left	[CLAIMING_WILL], then saves the session or erases it
+ *	device left	[CLAIMING_WILL], then saves the session, or [EXPIRING] and erases it
  *	eviction	closes the device, then EVICTING until no record is left
  *	backlog shrank	SAVING_BACKLOG
  *	CONNECT		closes the old device, SETTING_UP, CONVERTING, LOADING, OPENING, ACCEPTING, [FETCHING]

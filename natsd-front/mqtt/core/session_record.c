@@ -13,10 +13,10 @@
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/topic_filter.h"
 #include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/obsolete.h"
 #include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
-#include "natsd-front/mqtt/core/stream_api.h"
 
 /* ---- the record's JSON key "retained": the retained messages that are not delivered yet ---- */
 
@@ -355,9 +355,9 @@ mqtt_record_clear(struct mqtt_session *s, bool erase)
 	mqtt_flights_clear(s);
 	mqtt_ledger_clear(s, erase);
 	if (erase)
-		mqtt_purge(s->tenant, MQTT_STAGED, mqtt_join(s->tenant, STR(MQTT_STAGED_PREFIX),
-		    mqtt_join(s->tenant, mqtt_staged_owner(s, s->tenant->broker->reply), STR(".*"))),
-		    &(struct mqtt_call){ .session = s });
+		s->staged_is_obsolete = true;
+	else
+		mqtt_obsolete_forget(s);
 }
 
 void

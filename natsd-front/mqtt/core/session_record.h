@@ -34,7 +34,7 @@ void mqtt_record_saved_elsewhere(void *tenant, const struct msg *);
 
 /*
  * mqtt_record_clear - drops the session's subscriptions and deliveries.  With `erase` their data in
- * JetStream is deleted too, except for the stored session record.
+ * JetStream becomes obsolete (obsolete.h), except for the stored session record.
  *
  * mqtt_record_unload - drops from memory all that was loaded from that record; JetStream is left
  * alone.

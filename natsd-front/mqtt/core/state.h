@@ -349,8 +349,10 @@ enum mqtt_state {
 	MQTT_SAVING_BACKLOG,
 
 	/* CLAIMING_WILL: the stored session is being rewritten, which decides which server
-	 * publishes its Will.  EVICTING: the session is being ended at an operator's request. */
+	 * publishes its Will.  EXPIRING: likewise, before an expired session is erased.  EVICTING: the
+	 * session is being ended at an operator's request. */
 	MQTT_CLAIMING_WILL,
+	MQTT_EXPIRING,
 	MQTT_EVICTING,
 };
 
@@ -422,6 +424,9 @@ struct mqtt_session MEMBERS(
 	/* counts of its filters' consumers: all, and those of shared subscriptions */
 	DERIVED(uint32_t consumers, shared)
 	KEPT(struct mqtt_consumer releases, mqtt_session.has_releases)
+	/* to be deleted once the record is saved (obsolete.h): consumers' names, each ended by NUL */
+	TRANSIENT(struct buf obsolete_consumers)
+	TRANSIENT(bool staged_is_obsolete)
 	/* the pending Will of a client that has disconnected */
 	KEPT(struct mqtt_will *will, mqtt_will)
 	/*

@@ -85,6 +85,12 @@ mqtt_config(const struct mqtt_session *s, const struct mqtt_part *p)
 	return (mqtt_object_end(s->tenant));
 }
 
+const char *
+mqtt_consumer_stream(struct str name)
+{
+	return (str_starts(name, STR(MQTT_RELEASES_CONSUMER_PREFIX)) ? MQTT_RELEASES : MQTT_MESSAGES);
+}
+
 static void
 consumer_api(struct mqtt_tenant *t, const char *verb, const char *stream, const char *name,
     struct str body, const struct mqtt_call *call)

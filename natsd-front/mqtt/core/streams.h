@@ -19,6 +19,7 @@
 #define MQTT_SESSIONS_PREFIX_MAX 272
 
 #define MQTT_DELIVER_PREFIX "$MQTT.sub."
+#define MQTT_RELEASES_CONSUMER_PREFIX "$MQTT_PUBREL_"
 
 /* mqtt_sessions_prefix - "$MQTT.sess.[<domain>.]", terminated. */
 struct str mqtt_sessions_prefix(const struct mqtt_tenant *, char out[MQTT_SESSIONS_PREFIX_MAX]);
@@ -36,6 +37,9 @@ size_t mqtt_max_ack_pending(const struct mqtt_tenant *);
 
 /* mqtt_consumer_init - gives it the configured limits. */
 void mqtt_consumer_init(const struct mqtt_tenant *, struct mqtt_consumer *);
+
+/* mqtt_consumer_stream - the stream of a session's consumer with this name. */
+const char *mqtt_consumer_stream(struct str name);
 
 /* mqtt_consumer_create - the configuration is empty if making it failed. */
 void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, struct str config,

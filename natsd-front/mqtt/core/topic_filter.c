@@ -11,6 +11,7 @@
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/obsolete.h"
 #include "natsd-front/mqtt/core/recall.h"
 #include "natsd-front/mqtt/core/relay.h"
 #include "natsd-front/mqtt/core/share.h"
@@ -38,13 +39,22 @@ is_shared(const struct mqtt_part *p)
 void
 mqtt_releases_name(struct mqtt_session *s)
 {
-	(void)stpcpy(stpcpy(s->releases.name, "$MQTT_PUBREL_"), s->hash);
+	(void)stpcpy(stpcpy(s->releases.name, MQTT_RELEASES_CONSUMER_PREFIX), s->hash);
 	(void)stpcpy(stpcpy(s->releases.deliver_subject, "$MQTT.deliver.pubrel."), s->hash);
 	s->releases.inbox.take = mqtt_take_release;
 	s->releases.inbox.ctx = s;
 	mqtt_consumer_init(s->tenant, &s->releases);
 	if (s->ledger.token == 0)
 		s->ledger.token = mqtt_random(s->tenant->broker) | 1u;
+}
+
+void
+mqtt_releases_drop(struct mqtt_session *s, bool erase)
+{
+	mqtt_inbox_close(s->tenant, &s->releases.inbox);
+	if (erase && exists(&s->releases))
+		mqtt_obsolete_add(s, &s->releases);
+	s->releases.name[0] = '\0';
 }
 
 static int
@@ -100,8 +110,7 @@ drop_consumer(struct mqtt_part *p, bool erase)
 	mqtt_inbox_close(s->tenant, &p->consumer.inbox);
 	mqtt_flights_disown(p, erase && !last);
 	if (erase && !is_shared(p))
-		mqtt_consumer_delete(s->tenant, MQTT_MESSAGES, p->consumer.name,
-		    &(struct mqtt_call){ .session = s });
+		mqtt_obsolete_add(s, &p->consumer);
 	p->consumer.name[0] = '\0';
 	s->consumers--;
 }
@@ -288,12 +297,6 @@ on_repaired(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_session_fail(call->session, "restoring a consumer", r->error);
 }
 
-static const char *
-stream_of(const struct mqtt_session *s, struct str consumer)
-{
-	return (str_eq(consumer, str_of(s->releases.name)) ? MQTT_RELEASES : MQTT_MESSAGES);
-}
-
 static void inspect(struct mqtt_session *, struct str config, uint64_t attempt);
 
 static void
@@ -349,7 +352,7 @@ on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 	if (waits_for_peer(call, r->json))
 		return;
 	if (r->code == MQTT_JS_NO_CONSUMER)
-		mqtt_consumer_create(s->tenant, stream_of(s, name), call->context->json.text,
+		mqtt_consumer_create(s->tenant, mqtt_consumer_stream(name), call->context->json.text,
 		    &(struct mqtt_call){ .done = on_repaired, .session = s });
 	else
 		on_repaired(call, r);
@@ -374,7 +377,7 @@ inspect(struct mqtt_session *s, struct str config, uint64_t attempt)
 	if (context == NULL)
 		mqtt_session_fail(s, "restoring a consumer", "out of memory");
 	else
-		mqtt_consumer_info(s->tenant, stream_of(s, name), name.p, &(struct mqtt_call){
+		mqtt_consumer_info(s->tenant, mqtt_consumer_stream(name), name.p, &(struct mqtt_call){
 		    .done = on_inspected, .session = s, .context = context, .tag = attempt });
 	mqtt_context_release(context);
 }
@@ -491,9 +494,5 @@ mqtt_filters_clear(struct mqtt_session *s, bool erase)
 
 	while ((f = name_list_last(&s->filters)) != NULL)
 		mqtt_filter_remove(f, erase);
-	mqtt_inbox_close(s->tenant, &s->releases.inbox);
-	if (erase && exists(&s->releases))
-		mqtt_consumer_delete(s->tenant, MQTT_RELEASES, s->releases.name,
-		    &(struct mqtt_call){ .session = s });
-	s->releases.name[0] = '\0';
+	mqtt_releases_drop(s, erase);
 }

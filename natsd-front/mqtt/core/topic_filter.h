@@ -21,8 +21,8 @@ bool mqtt_filter_key_is_valid(struct str key);
 struct mqtt_filter *mqtt_filter_new(struct mqtt_session *, struct str key);
 
 /* mqtt_filter_set - sets the subscription's options and identifier.  Chooses names for the
- * JetStream consumers that it now needs, and deletes those that it no longer needs.  Returns 0, or
- * -1 on error. */
+ * JetStream consumers that it now needs, and makes the others obsolete (obsolete.h).  Returns 0,
+ * or -1 on error. */
 int mqtt_filter_set(struct mqtt_filter *, uint8_t options, uint32_t identifier);
 
 /* mqtt_filter_create - asks JetStream to create the topic filter's consumers, which may exist
@@ -32,8 +32,8 @@ void mqtt_filter_create(struct mqtt_filter *, const struct mqtt_call *);
 /* mqtt_filter_start - subscribes for the session's device, if permissions and limits allow. */
 enum mqtt_code mqtt_filter_start(struct mqtt_filter *);
 
-/* mqtt_filter_remove - removes a topic filter from its session; with `erase`, also deletes its
- * JetStream consumers. */
+/* mqtt_filter_remove - removes a topic filter from its session; with `erase`, its JetStream
+ * consumers become obsolete. */
 void mqtt_filter_remove(struct mqtt_filter *, bool erase);
 
 /*
@@ -55,8 +55,10 @@ void mqtt_filters_clear(struct mqtt_session *, bool erase);
 void mqtt_filters_review(struct mqtt_session *);
 
 /* mqtt_releases_name - sets the name and deliver subject of the session's consumer of stored
- * PUBRELs.  A session has that consumer from its first QoS 2 subscription on. */
+ * PUBRELs.  A session has that consumer from its first QoS 2 subscription on.
+ * mqtt_releases_drop - takes it from the session; with `erase`, it becomes obsolete. */
 void mqtt_releases_name(struct mqtt_session *);
+void mqtt_releases_drop(struct mqtt_session *, bool erase);
 
 /* mqtt_consumer_rename - restores the saved name and deliver subject of the subscription's
  * consumer.  False: they are invalid, or the subscription is shared. */
