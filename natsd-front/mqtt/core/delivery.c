@@ -27,7 +27,7 @@
 static bool
 needs_ledger(const struct mqtt_session *s, const struct mqtt_flight *f)
 {
-	return (f->qos == 2 && f->part != NULL && s->expiry_s != 0);
+	return (f->qos == 2 && s->expiry_s != 0);
 }
 
 /* Adds the packet identifiers of unsent QoS 2 deliveries to the session's stored list

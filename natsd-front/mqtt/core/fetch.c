@@ -199,8 +199,12 @@ mqtt_fetch_step(struct mqtt_session *s)
 {
 	struct mqtt_part *p = TAILQ_FIRST(&s->backlogs);
 
-	if (p == NULL || s->device == NULL)
+	if (s->device == NULL)
 		return (false);
+	/* Retained messages of QoS 2 leave once their identifiers are stored, and before newer ones. */
+	mqtt_deliveries_launch(s);
+	if (p == NULL)
+		return (s->ledger.writing);
 	if (p->live == NULL || (p->backlog.last != 0 && p->backlog.next > p->backlog.last)) {
 		drop_consumer(s);
 		s->fetch->singles = 0;

@@ -167,12 +167,13 @@ mqtt_flight_restore(struct mqtt_session *s, uint16_t id, struct str ack_subject)
 {
 	struct mqtt_delivery ack = { .seq = 0 };
 	struct mqtt_part *p = NULL;
-	struct mqtt_flight *f;
+	struct mqtt_flight *f = id_table_get(&s->flights, id);
 
 	if (mqtt_delivery_of(ack_subject, &ack) && subject_is_plain(ack_subject))
 		p = mqtt_part_of(s, ack.consumer);
-	if (id_table_get(&s->flights, id) != NULL ||
-	    (p != NULL && id_table_get(&p->flights, ack.seq) != NULL))
+	if (f != NULL && f->listed == 0) /* a retained message from the session's record */
+		mqtt_flight_list(s, f);
+	if (f != NULL || (p != NULL && id_table_get(&p->flights, ack.seq) != NULL))
 		return (0);
 	if ((f = mqtt_flight_new(s, p, ack.seq, ack_subject)) == NULL || !mqtt_flight_set_id(s, f, id))
 		return (-1);

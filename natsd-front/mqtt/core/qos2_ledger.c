@@ -168,7 +168,7 @@ void
 mqtt_ledger_reload(struct mqtt_session *s)
 {
 	MQTT_FOREACH_FLIGHT(f, &s->dormant)
-		if (f->listed != 0)
+		if (f->listed != 0 && f->retained_for == NULL)
 			mqtt_flight_free(s, f);
 	mqtt_ledger_load(s, s->ledger.token);
 }

@@ -7,10 +7,11 @@
  *
  *	<token> LF { <identifier> SP [<subject that acknowledges the message>] LF }
  *
- * A line without a subject is a delivery of which only the PUBREL step remains.  The ledger is
- * valid only if the stored session has the same token.  nats-server does not update the ledger, but
- * drops the token when it saves the session, so the outdated ledger is then ignored.  One write is
- * under way at a time, and the next holds all changes since.  The session waits for each.
+ * A line without a subject is a delivery of which only the PUBREL step remains, unless the stored
+ * session lists that identifier for a retained message.  The ledger is valid only if the stored
+ * session has the same token.  nats-server does not update the ledger, but drops the token when it
+ * saves the session, so the outdated ledger is then ignored.  One write is under way at a time, and
+ * the next holds all changes since.  The session waits for each.
  *
  * A write succeeds only if the stored ledger is the one that this server last read or wrote.  So a
  * server that has lost the session without noticing cannot overwrite the new owner's identifiers.
