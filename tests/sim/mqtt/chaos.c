@@ -81,6 +81,20 @@ step(struct sim *sim, unsigned faults)
 }
 
 static void
+move_away(struct sim *sim)
+{
+	struct sim_client *c = &sim->clients[sim_below(sim, SIM_CLIENTS)];
+
+	if (!c->online || sim_below(sim, 12) != 0)
+		return;
+	server_cut(c->conn->server, 1 + sim_below(sim, 600));
+	if (!c->shares && sim_below(sim, 4) == 0)
+		client_unsubscribe(c);
+	sim_run(sim, sim_below(sim, 3 * sim->latency));
+	client_connect(c, &sim->servers[sim_below(sim, sim->count)]);
+}
+
+static void
 heal(struct sim *sim, int64_t ms)
 {
 	for (unsigned round = 0; round < 10; round++) {
@@ -156,15 +170,19 @@ end_sessions(struct sim *sim)
 }
 
 void
-chaos_run(uint64_t seed, bool calm)
+chaos_run(uint64_t seed, enum chaos kind)
 {
+	bool calm = kind == CHAOS_CALM;
 	struct sim *sim = sim_new(seed, 1 + (unsigned)(seed % SIM_SERVERS));
 	unsigned faults = calm ? 1u << FAULT_HAND_OVER : sim_below(sim, 1u << FAULTS);
 
 	sim->calm = calm;
 	cast(sim);
-	for (unsigned i = 0; i < STEPS; i++)
+	for (unsigned i = 0; i < STEPS; i++) {
 		step(sim, faults);
+		if (kind == CHAOS_MOVES)
+			move_away(sim);
+	}
 	heal(sim, SIM_ACK_WAIT_MS / 2);
 	check_prompt(sim);
 	heal(sim, ORPHANS_MS);

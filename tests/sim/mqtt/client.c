@@ -52,7 +52,7 @@ static void
 go_offline(struct sim_client *c)
 {
 	c->conn = NULL;
-	c->online = false;
+	c->online = c->unsubscribing = false;
 	id_table_free(&c->unacknowledged);
 }
 
@@ -179,7 +179,7 @@ client_subscribe(struct sim_client *c)
 	uint8_t body[PACKET_MAX];
 	struct wr out = wr_of(body, sizeof(body));
 
-	if (!c->online || c->wants_subscription)
+	if (!c->online || c->wants_subscription || c->unsubscribing)
 		return;
 	c->wants_subscription = true;
 	FOR_CLIENTS(p, c->sim)
@@ -198,6 +198,24 @@ on_suback(struct sim_client *c, uint8_t code)
 	c->wants_subscription = c->subscribed = code < MQTT_FAILED;
 	FOR_CLIENTS(p, c->sim)
 		c->from[p->number].owed_from = c->subscribed ? p->last_sent + 1 : 0;
+}
+
+void
+client_unsubscribe(struct sim_client *c)
+{
+	uint8_t body[PACKET_MAX];
+	struct wr out = wr_of(body, sizeof(body));
+
+	if (!c->online || !c->subscribed)
+		return;
+	c->wants_subscription = c->subscribed = false;
+	c->unsubscribing = true;
+	mqtt_wr_number(&out, 1, 2);
+	if (c->v5)
+		mqtt_wr_varint(&out, 0);
+	mqtt_wr_string(&out, STR("t/+"));
+	sim_trace(c->sim, "%s unsubscribes", c->id);
+	send_packet(c, MQTT_UNSUBSCRIBE << 4 | 2, &out);
 }
 
 /* A server that was cut off may stage a message again after its publisher has released it elsewhere. */
@@ -242,7 +260,7 @@ on_publish(struct sim_client *c, unsigned flags, struct rd *in)
 	send_ack(c, qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, id);
 	if (qos == 2 && id_table_get(&c->unreleased, id) != NULL)
 		return;
-	if (qos == 2 && id_table_put(&c->unreleased, id, c) != 0)
+	if (qos == 2 && mqtt_set_add(&c->unreleased, id) != 0)
 		abort();
 	if ((flags & MQTT_RETAIN) == 0)
 		note_value(c, p, value, qos);
@@ -301,6 +319,8 @@ client_read(struct sim_conn *conn, struct str bytes)
 			on_connack(c, body.p[0] != 0);
 		else if (type == MQTT_SUBACK)
 			on_suback(c, (uint8_t)body.p[body.n - 1]);
+		else if (type == MQTT_UNSUBACK)
+			c->unsubscribing = false;
 		else if (type == MQTT_PUBLISH)
 			on_publish(c, first & 0x0f, &in);
 		else if (type == MQTT_PUBREL)
@@ -312,6 +332,25 @@ client_read(struct sim_conn *conn, struct str bytes)
 
 /* ---- rules that no single packet shows ---- */
 
+/* The client would drop another message with such an identifier as a duplicate. */
+static void
+check_ids_are_stored(const struct sim_client *c)
+{
+	for (size_t at = 0, id; (id = mqtt_set_next(&c->unreleased, &at)) != 0;)
+		sim_check(c->sim, jetstream_lists_id(c->sim->jetstream, c->id, (unsigned)id),
+		    "a QoS 2 identifier stays stored until its subscriber has the PUBREL");
+}
+
+/* The messages of a client that moves away from a server that is cut off can change their order. */
+static void
+note_retained(struct sim_client *c, uint64_t connection)
+{
+	if (connection >= c->last_retained_by)
+		c->last_retained_by = connection;
+	else
+		c->retained_is_stale |= c->sim->lossy && c->sim->count > 1;
+}
+
 /* A server that is cut off or stopping publishes a Will when in doubt. */
 void
 client_observe(struct sim *sim, const struct sim_message *stored)
@@ -320,6 +359,11 @@ client_observe(struct sim *sim, const struct sim_message *stored)
 	uint64_t value = cut_number(&payload), number = cut_number(&payload);
 	struct sim_conn *conn;
 
+	if (str_ends(stored->subject, STR(".ids")))
+		FOR_CLIENTS(c, sim)
+			check_ids_are_stored(c);
+	if (str_starts(stored->subject, STR("$MQTT.rmsgs.t.")))
+		note_retained(&sim->clients[stored->subject.p[stored->subject.n - 1] - '0'], number);
 	if (!str_starts(stored->subject, STR("$MQTT.msgs.")))
 		return;
 	LIST_FOREACH(conn, &sim->conns, link) {
@@ -366,7 +410,7 @@ client_check_complete(const struct sim_client *c)
 			sim_check(c->sim, has_received(c, p->number, value), "no message is lost");
 		}
 		sim_check(c->sim, c->from[p->number].highest_retained >= owed ||
-		    c->from[p->number].highest >= owed,
+		    c->from[p->number].highest >= owed || p->retained_is_stale,
 		    "a subscriber gets the retained value or a newer one");
 	}
 }

@@ -372,6 +372,23 @@ jetstream_receive(struct sim_jetstream *js, const struct sim_message *m)
 
 /* ---- for the tests ---- */
 
+bool
+jetstream_lists_id(const struct sim_jetstream *js, const char *client_id, unsigned id)
+{
+	const struct stream *sessions = &js->streams[2];
+	char subject[SIM_TEXT], line[16], hash[NAME_HASH_CHARS + 1];
+	uint64_t seq;
+	struct str text;
+
+	(void)name_hash(str_of(client_id), hash);
+	(void)snprintf(subject, sizeof(subject), "%s%s.ids", sessions->prefix, hash);
+	(void)snprintf(line, sizeof(line), "\n%u ", id);
+	if ((seq = find(sessions, str_of(subject), 0)) == 0)
+		return (false);
+	text = sessions->messages[seq]->m.payload;
+	return (memmem(text.p, text.n, line, strlen(line)) != NULL);
+}
+
 size_t
 jetstream_messages(const struct sim_jetstream *js, const char *stream)
 {

@@ -80,11 +80,14 @@ struct sim_client {
 	int64_t read_at;       /* its last packet */
 	bool raced; /* two servers had its CONNECT at once, so the older may have won */
 	bool online, has_session, wants_subscription, subscribed;
+	bool unsubscribing; /* awaits UNSUBACK */
 
 	/* As a publisher, whose values are also its packet identifiers. */
 	struct { bool retained, released, done; } sent[SIM_VALUES];
 	unsigned last_sent, last_retained; /* the latter of those that are done */
 	uint64_t last_stored_by;	   /* the latest connection whose message was stored */
+	uint64_t last_retained_by;	   /* the same for a retained message */
+	bool retained_is_stale;		   /* a server that was cut off stored one of an earlier connection after that */
 
 	/* As a subscriber, for each publisher. */
 	struct {
@@ -164,6 +167,7 @@ void jetstream_free(struct sim_jetstream *);
 bool jetstream_listens(struct str subject);
 void jetstream_receive(struct sim_jetstream *, const struct sim_message *);
 int64_t jetstream_turn(struct sim_jetstream *); /* returns when the next is due */
+bool jetstream_lists_id(const struct sim_jetstream *, const char *client_id, unsigned id); /* in the session's ledger */
 size_t jetstream_messages(const struct sim_jetstream *, const char *stream);
 size_t jetstream_consumers(const struct sim_jetstream *, bool only_busy);
 
@@ -172,12 +176,18 @@ void client_connect(struct sim_client *, struct sim_server *); /* an earlier con
 void client_drop(struct sim_client *);
 void client_disconnect(struct sim_client *);
 void client_subscribe(struct sim_client *);
+void client_unsubscribe(struct sim_client *);
 void client_publish(struct sim_client *, bool retained);
 void client_read(struct sim_conn *, struct str bytes);
 void client_observe(struct sim *, const struct sim_message *stored);
 void client_check_complete(const struct sim_client *);
 
 /* chaos.c: random faults and traffic; then, with all faults healed, completeness. */
-void chaos_run(uint64_t seed, bool calm);
+enum chaos {
+	CHAOS_ANY,   /* a random choice of faults */
+	CHAOS_CALM,  /* hand-overs alone */
+	CHAOS_MOVES, /* clients often move away from a server that is cut off, also amid an UNSUBSCRIBE */
+};
+void chaos_run(uint64_t seed, enum chaos);
 
 #endif

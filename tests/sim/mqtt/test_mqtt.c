@@ -15,15 +15,15 @@ setting(const char *name, int base, uint64_t otherwise)
 	return (text == NULL ? otherwise : strtoull(text, NULL, base));
 }
 
-/* With any faults, and then with hand-overs alone. */
+/* _i is an enum chaos. */
 START_TEST(random_histories)
 {
 	uint64_t first = setting("NATSD_SEED", 16, 0);
-	uint64_t count = setting("NATSD_SIM_SEEDS", 10, (_i == 0 ? 150 : 60) / unit_step(5));
+	uint64_t count = setting("NATSD_SIM_SEEDS", 10, (_i == CHAOS_ANY ? 150 : 60) / unit_step(5));
 
 	printf("random_histories: %" PRIu64 " from NATSD_SEED=%" PRIx64 "\n", count, first);
 	for (uint64_t i = 0; i < count; i++)
-		chaos_run(first + i, _i == 1);
+		chaos_run(first + i, (enum chaos)_i);
 }
 END_TEST
 
@@ -171,7 +171,7 @@ END_TEST
 /* A server is cut off amid a SUBSCRIBE, and its client goes on with the new consumer elsewhere. */
 START_TEST(a_server_that_was_cut_off_keeps_the_consumer_of_a_moved_session)
 {
-	chaos_run(0x467596967, false);
+	chaos_run(0x467596967, CHAOS_ANY);
 }
 END_TEST
 
@@ -186,5 +186,5 @@ UNIT_MAIN("mqtt",
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");
 	tcase_set_timeout(tc, UNIT_SECONDS);
-	tcase_add_loop_test(tc, random_histories, 0, 2);
+	tcase_add_loop_test(tc, random_histories, CHAOS_ANY, CHAOS_MOVES + 1);
 )
