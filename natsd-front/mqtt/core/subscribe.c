@@ -11,6 +11,8 @@
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/fetch.h"
+#include "natsd-front/mqtt/core/flight.h"
+#include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/topic_filter.h"
 #include "natsd-front/mqtt/core/session_record.h"
 #include "natsd-front/mqtt/core/request.h"
@@ -28,10 +30,14 @@ struct mqtt_change {
 	/* When the subscriptions were made.  Retained messages are read only after other workers
 	 * have sent JetStream those published before this time.  0: no need to wait. */
 	struct mono subscribed;
+	bool had_releases; /* the session had a consumer of PUBRELs before */
 	struct item {
 		char *key; /* NULL: the filter is invalid */
 		bool wants_retained;
-		bool is_repeat; /* the session had this filter at this QoS before */
+		/* the session had this filter before, with these options and this identifier */
+		bool was_known;
+		uint8_t options;
+		uint32_t identifier;
 	} items[];
 };
 
@@ -101,6 +107,10 @@ mqtt_change_may_read_retained(struct mqtt_session *s)
 void
 mqtt_change_measure(struct mqtt_session *s)
 {
+	if (!s->change->had_releases && memchr(s->change->codes, 2, s->change->count) == NULL) {
+		mqtt_releases_drop(s, true); /* no filter was granted QoS 2 */
+		mqtt_ledger_clear(s, true);
+	}
 	for (size_t i = 0; i < s->change->count; i++) {
 		struct mqtt_filter *f = s->change->items[i].wants_retained ? filter_of(s, i) : NULL;
 
@@ -127,7 +137,7 @@ change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t cou
 		return (NULL);
 	}
 	*ch = (struct mqtt_change){ .type = type, .id = id, .count = count,
-		.codes = (uint8_t *)&ch->items[count] };
+		.codes = (uint8_t *)&ch->items[count], .had_releases = d->session->releases.name[0] != '\0' };
 	d->session->change = ch;
 	d->deferring = type == MQTT_SUBSCRIBE;
 	mqtt_pause(d);
@@ -174,19 +184,48 @@ unsubscribe(struct mqtt_session *s, size_t item)
 	return (MQTT_OK);
 }
 
-/*
- * Only a subscription that JetStream has refused to set up is removed.  Without such an answer its consumer
- * may exist, with a backlog, and may already serve the client on another server.  A repeated
- * subscription stays too, unless the refusal shows that its consumer is gone.
- */
+static bool
+has_consumers(const struct mqtt_filter *f)
+{
+	return (f->parts[0].consumer.name[0] != '\0');
+}
+
+/* Undoes a refused filter of a SUBSCRIBE.  An earlier subscription to it goes on with its backlog,
+ * unless asking for QoS 0 has already dropped its consumers. */
 static void
-on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
+revert(struct mqtt_session *s, size_t item)
+{
+	const struct item *before = &s->change->items[item];
+	struct mqtt_filter *f = filter_of(s, item);
+
+	if (f == NULL || (before->was_known && f->options == before->options && f->identifier == before->identifier))
+		return;
+	if (!before->was_known || (MQTT_MAX_QOS(before->options) > 0 && !has_consumers(f)) ||
+	    mqtt_filter_set(f, before->options, before->identifier) != 0) {
+		mqtt_filter_remove(f, true);
+		return;
+	}
+	/* Messages that have arrived meanwhile were encoded with the refused options; they are fetched again. */
+	MQTT_FOREACH_FLIGHT(held, &s->held)
+		if (held->part != NULL && held->part->filter == f && !f->shared)
+			mqtt_flight_drop_packet(s, held);
+	if (s->device != NULL && !mqtt_is_closing(s->device))
+		(void)mqtt_filter_start(f);
+}
+
+/*
+ * Handles the reply to creating a consumer; true if JetStream has refused it.  Without a definite
+ * answer the session fails instead: the consumer may exist, with a backlog, and may already serve
+ * the client on another server.
+ */
+static bool
+is_refused(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct mqtt_session *s = call->session;
 	char key[QUOTE_TEXT_MAX], why[QUOTE_TEXT_MAX];
 
 	if (r->error == NULL || r->code == MQTT_JS_CONSUMER_EXISTS)
-		return;
+		return (false);
 	mqtt_log(s->tenant, NULL, LOG_LVL_ERROR,
 	    "Unable to add JetStream consumer for subscription on %s: err=%s",
 	    quote(str_of(s->change->items[call->tag].key), key), quote(str_of(r->error), why));
@@ -194,8 +233,29 @@ on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
 	s->change->items[call->tag].wants_retained = false;
 	if (s->failed || r->code == 0 || r->code == MQTT_JS_NO_LEADER)
 		mqtt_session_fail(s, "unable to subscribe", r->error);
-	else if (!s->change->items[call->tag].is_repeat || r->code == MQTT_JS_TOO_MANY_CONSUMERS)
-		(void)unsubscribe(s, call->tag);
+	return (!s->failed);
+}
+
+static void
+on_releases_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (is_refused(call, r))
+		revert(call->session, call->tag);
+}
+
+/* The limit refuses only a consumer that does not exist.  So an earlier subscription that needs it
+ * has lost it, and ends too. */
+static void
+on_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	const struct mqtt_filter *f;
+
+	if (!is_refused(call, r))
+		return;
+	revert(call->session, call->tag);
+	f = filter_of(call->session, call->tag);
+	if (r->code == MQTT_JS_TOO_MANY_CONSUMERS && f != NULL && has_consumers(f))
+		(void)unsubscribe(call->session, call->tag);
 }
 
 /*
@@ -232,12 +292,14 @@ subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identif
 	 * members, which QoS 2 forbids. */
 	if (MQTT_MAX_QOS(options) == 2 && (f->shared || mqtt_options(s->tenant)->mqtt_downgrade_qos2))
 		options--;
-	s->change->items[item].is_repeat = is_known && MQTT_MAX_QOS(f->options) == MQTT_MAX_QOS(options);
+	s->change->items[item].was_known = is_known;
+	s->change->items[item].options = f->options;
+	s->change->items[item].identifier = f->identifier;
 	code = mqtt_filter_set(f, options, identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
 	if (code == MQTT_OK && s->consumers > consumers)
 		code = check_quota(s);
 	if (code != MQTT_OK) {
-		mqtt_filter_remove(f, true);
+		revert(s, item);
 		return (code);
 	}
 	s->change->items[item].wants_retained = !f->shared && (options & skips_retained) == 0;
@@ -283,6 +345,17 @@ key_in(const struct mqtt_session *s, struct str filter)
 	return (key_of(filter, false, true));
 }
 
+static void
+create_consumers(struct mqtt_filter *f, size_t item)
+{
+	struct mqtt_session *s = f->session;
+
+	if (MQTT_MAX_QOS(f->options) == 2)
+		mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_config(s, NULL),
+		    &(struct mqtt_call){ .done = on_releases_consumer, .session = s, .tag = item });
+	mqtt_filter_create(f, &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = item });
+}
+
 /*
  * After a SUBSCRIBE, stores the session and creates the filters' consumers.  For a single filter,
  * only the change is stored if possible: rewriting the whole session for each of many SUBSCRIBEs
@@ -300,8 +373,7 @@ save_and_create(struct mqtt_session *s, bool was_saved)
 		mqtt_record_save(s);
 	for (size_t i = 0; i < ch->count; i++)
 		if (ch->codes[i] < MQTT_FAILED && (f = filter_of(s, i)) != NULL)
-			mqtt_filter_create(f,
-			    &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = i });
+			create_consumers(f, i);
 }
 
 bool

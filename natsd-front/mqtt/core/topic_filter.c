@@ -52,8 +52,10 @@ void
 mqtt_releases_drop(struct mqtt_session *s, bool erase)
 {
 	mqtt_inbox_close(s->tenant, &s->releases.inbox);
-	if (erase && exists(&s->releases))
+	if (erase && exists(&s->releases)) {
 		mqtt_obsolete_add(s, &s->releases);
+		s->dirty = true;
+	}
 	s->releases.name[0] = '\0';
 }
 
@@ -143,8 +145,6 @@ mqtt_filter_create(struct mqtt_filter *f, const struct mqtt_call *call)
 	struct mqtt_session *s = f->session;
 	struct mqtt_part *p;
 
-	if (MQTT_MAX_QOS(f->options) == 2)
-		mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_config(s, NULL), call);
 	FOREACH_PART(p, f) {
 		if (is_shared(p))
 			mqtt_share_announce(p, call);

@@ -187,6 +187,18 @@ def reload_revokes_permissions(server):
 	other.silent()
 
 
+@test(config=limited(), natsd_only=True)
+def a_forbidden_subscribe_keeps_the_backlog(server):
+	Device(server, "d", clean=False, user="u").subscribe("t", 1).leave()
+	Device(server).publish("t", "kept", 1)
+	reload(server, limited("subscribe: {deny: t}"))
+	d = Device(server, "d", clean=False, user="u")
+	equal(list(d.request({"t": 1})), [0x80])
+	d.leave()
+	reload(server, limited())
+	Device(server, "d", clean=False, user="u").expect("t", "kept", 1)
+
+
 @test(config=config())
 def reload_options(server):
 	reload(server, config('ack_wait: "7s"'))

@@ -125,7 +125,25 @@ def retained_messages_need_no_consumer(server):
 	equal(len(Device(server).subscribe("kept/#").drain()), 60)
 
 
-@test(config=config(rest="no_auth_user: u, accounts { A { jetstream { max_consumers: 1 }, users: [{user: u, password: p}] } }"), natsd_only=True)
+ONE_CONSUMER = config(rest="no_auth_user: u, accounts { A { jetstream { max_consumers: 1 }, users: [{user: u, password: p}] } }")
+
+
+@test(config=ONE_CONSUMER, natsd_only=True)
+def a_refused_higher_qos_keeps_the_subscription(server):
+	Device(server, "d", clean=False).subscribe("a", 1).leave()
+	api(server, "CONSUMER.CREATE.$MQTT_out.c", {"stream_name": "$MQTT_out", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+	Device(server).publish("a", "unacknowledged", 2)
+	d = Device(server, "d", clean=False)
+	d.message()
+	equal(list(d.request({"a": 2})), [0x80])
+	d.leave()
+	d = Device(server, "d", clean=False)
+	d.expect("a", "unacknowledged", 1)
+	Device(server).publish("a", "new", 2)
+	d.expect("a", "new", 1)
+
+
+@test(config=ONE_CONSUMER, natsd_only=True)
 def a_repeated_subscription_ends_if_its_consumer_is_gone_and_refused(server):
 	d = Device(server, "d", clean=False).subscribe("a", 1)
 	api(server, "CONSUMER.DELETE.$MQTT_msgs." + consumers(server)[0]["name"])
