@@ -175,7 +175,83 @@ START_TEST(a_server_that_was_cut_off_keeps_the_consumer_of_a_moved_session)
 }
 END_TEST
 
+START_TEST(a_late_unsubscribe_keeps_the_consumer_of_a_moved_session)
+{
+	struct sim *sim = sim_new(0, 2);
+	struct sim_client *c = sim->clients;
+
+	(void)connect_to_first(c);
+	client_connect(c + 1, sim->servers + 1);
+	client_subscribe(c);
+	sim_run(sim, 500);
+	server_cut(sim->servers, 1000);
+	client_unsubscribe(c);
+	sim_run(sim, 50);
+	client_connect(c, sim->servers + 1);
+	sim_run(sim, 200);
+	client_subscribe(c);
+	sim_run(sim, 2000);
+	ck_assert(c->subscribed);
+	client_publish(c + 1, false);
+	sim_run(sim, 500);
+	client_check_complete(c);
+	sim_free(sim);
+}
+END_TEST
+
+/* The first server gets a PUBCOMP while it is cut off, and queues an empty ledger.  The client receives the next
+ * message from the other server, and falls silent before its PUBREL. */
+START_TEST(a_late_ledger_does_not_replace_the_new_owners)
+{
+	struct sim *sim = sim_new(0, 2);
+	struct sim_client *c = sim->clients, *sensor = sim->clients + 1;
+
+	c->subscribe_qos = sensor->publish_qos = 2;
+	(void)connect_to_first(c);
+	client_connect(sensor, sim->servers + 1);
+	client_subscribe(c);
+	sim_run(sim, 500);
+	client_publish(sensor, false);
+	while (c->unreleased.count == 0)
+		sim_run(sim, 1);
+	while (c->unreleased.count > 0)
+		sim_run(sim, 1);
+	server_cut(sim->servers, 1000);
+	sim_run(sim, 50);
+	client_connect(c, sim->servers + 1);
+	sim_run(sim, 200);
+	client_publish(sensor, false);
+	while (c->unreleased.count == 0)
+		sim_run(sim, 1);
+	c->conn->cut = true;
+	sim_run(sim, 2000);
+	ck_assert(jetstream_lists_id(sim->jetstream, c->id, (unsigned)mqtt_set_next(&c->unreleased, &(size_t){ 0 })));
+	sim_free(sim);
+}
+END_TEST
+
+START_TEST(a_retained_message_keeps_its_identifier_from_others)
+{
+	struct sim *sim = sim_new(0, 1);
+	struct sim_client *panel = sim->clients, *sensor = sim->clients + 1;
+
+	panel->subscribe_qos = sensor->publish_qos = 2;
+	(void)connect_to_first(sensor);
+	(void)connect_to_first(panel);
+	client_publish(sensor, true);
+	sim_run(sim, 100);
+	client_subscribe(panel);
+	while (panel->unreleased.count == 0)
+		sim_run(sim, 1);
+	ck_assert(jetstream_lists_id(sim->jetstream, panel->id, (unsigned)mqtt_set_next(&panel->unreleased, &(size_t){ 0 })));
+	sim_free(sim);
+}
+END_TEST
+
 UNIT_MAIN("mqtt",
+	tcase_add_test(tc, a_late_unsubscribe_keeps_the_consumer_of_a_moved_session);
+	tcase_add_test(tc, a_late_ledger_does_not_replace_the_new_owners);
+	tcase_add_test(tc, a_retained_message_keeps_its_identifier_from_others);
 	tcase_add_loop_test(tc, a_subscribe_that_times_out_deletes_no_consumer, 0, 2);
 	tcase_add_test(tc, a_server_that_was_cut_off_keeps_the_consumer_of_a_moved_session);
 	tcase_add_test(tc, a_missed_move_leaves_no_member_behind);
