@@ -150,6 +150,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/domain.c natsd-front/mqtt/core/domain.h \
 	natsd-front/mqtt/core/doubt.c natsd-front/mqtt/core/doubt.h \
 	natsd-front/mqtt/core/env.c natsd-front/mqtt/core/env.h \
+	natsd-front/mqtt/core/expiry.c natsd-front/mqtt/core/expiry.h \
 	natsd-front/mqtt/core/fetch.c natsd-front/mqtt/core/fetch.h \
 	natsd-front/mqtt/core/topic_filter.c natsd-front/mqtt/core/topic_filter.h \
 	natsd-front/mqtt/core/flapper.c natsd-front/mqtt/core/flapper.h \

@@ -19,6 +19,7 @@
 #include "natsd-front/mqtt/core/retained.h"
 #include "natsd-front/mqtt/core/share.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define REFETCH_NS (5 * NS_PER_S)
 

@@ -2,13 +2,11 @@
 
 #include "natsd-front/mqtt/core/request.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
-#include "common/text/base64.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/env.h"
@@ -99,43 +97,6 @@ mqtt_call_device(const struct mqtt_call *call)
 }
 
 /* ---- replies ---- */
-
-/* Decodes a base64 string.  The result's length is SIZE_MAX for invalid input or no memory. */
-static struct str
-decode(struct json_value value, struct arena *memory)
-{
-	struct str text = pick_view(value, memory);
-	char *to = arena_get(memory, text.n);
-
-	if (memory->failed)
-		return ((struct str){ .n = SIZE_MAX });
-	return ((struct str){ to, text.n == 0 ? 0 : base64_decode_std(text, (uint8_t *)to, text.n) });
-}
-
-int
-mqtt_stored_of(const struct mqtt_tenant *t, struct json_value reply, struct mqtt_stored *m)
-{
-	struct json_value message = pick(reply, "message");
-
-	m->seq = mqtt_json_number(message, "seq");
-	m->subject = mqtt_json_text(t, message, "subject");
-	m->headers = decode(pick(message, "hdrs"), &t->broker->scratch);
-	m->payload = decode(pick(message, "data"), &t->broker->scratch);
-	return (m->seq != 0 && m->headers.n != SIZE_MAX && m->payload.n != SIZE_MAX ? 0 : -1);
-}
-
-struct json_value
-mqtt_stored_json(const struct mqtt_tenant *t, struct json_value reply, uint64_t *seq)
-{
-	struct json_value none = { .kind = JSON_NULL }, json;
-	struct mqtt_stored m;
-
-	if (mqtt_stored_of(t, reply, &m) != 0)
-		return (none);
-	*seq = m.seq;
-	json = pick_document(m.payload);
-	return (json.kind == JSON_OBJECT ? json : none);
-}
 
 /* Parses the reply subject of a consumer's message; false if it is none.  The longer form of a
  * $JS.ACK subject has a domain and an account before the stream. */
@@ -342,19 +303,6 @@ mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_c
 }
 
 /* ---- requests ---- */
-
-struct str
-mqtt_expectation(uint64_t seq, char out[MQTT_EXPECTATION_MAX])
-{
-	(void)snprintf(out, MQTT_EXPECTATION_MAX, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%" PRIu64 "\r\n\r\n", seq);
-	return (str_of(out));
-}
-
-bool
-mqtt_is_conflict(const struct mqtt_reply *r)
-{
-	return (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE);
-}
 
 /* Registers a copy of the call.  Returns its id, or 0 without memory. */
 static uint64_t

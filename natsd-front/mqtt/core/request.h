@@ -18,7 +18,6 @@
 #define MQTT_REPLIES "$MQTT.JSA."
 /* mqtt_api() never resends a purge, since a second one could remove newer messages. */
 #define MQTT_PURGE "STREAM.PURGE."
-#define MQTT_EXPECTATION_MAX 80
 
 enum mqtt_js_error {
 	MQTT_JS_NO_LEADER = 10008,
@@ -86,15 +85,6 @@ struct mqtt_request {
 	struct str headers, payload;
 };
 
-/*
- * mqtt_expectation - the headers that make a publish fail unless the last message on its subject has
- * this sequence; 0: unless there is none.
- *
- * mqtt_is_conflict - whether it has failed for that reason.
- */
-struct str mqtt_expectation(uint64_t seq, char out[MQTT_EXPECTATION_MAX]);
-bool mqtt_is_conflict(const struct mqtt_reply *);
-
 /* mqtt_send - queues a request.  The call is NULL if no reply is wanted. */
 void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
@@ -127,19 +117,6 @@ void mqtt_api(struct mqtt_tenant *, const char *operation, const char *name, str
 /* mqtt_ask_domain - asks JetStream which domain holds the MQTT streams, for mqtt_acks_domain().
  * Does nothing if that is known or being asked. */
 void mqtt_ask_domain(struct mqtt_tenant *);
-
-struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
-	uint64_t seq;
-	struct str subject, headers, payload;
-};
-
-/* mqtt_stored_of - decodes the message in a reply to STREAM.MSG.GET, into the broker's scratch
- * arena.  Returns 0, or -1 if there is no message or no memory. */
-int mqtt_stored_of(const struct mqtt_tenant *, struct json_value reply, struct mqtt_stored *);
-
-/* mqtt_stored_json - the payload of the message in a reply to STREAM.MSG.GET, if it is a JSON
- * object; else JSON_NULL.  *seq is set if there is a message. */
-struct json_value mqtt_stored_json(const struct mqtt_tenant *, struct json_value reply, uint64_t *seq);
 
 struct mqtt_delivery { /* what the reply subject of a consumer's message says */
 	struct str consumer;

@@ -6,7 +6,7 @@
 #ifndef FRONT_MQTT_CORE_RETAINED_H
 #define FRONT_MQTT_CORE_RETAINED_H
 
-#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 /* mqtt_retain - under prefix + m->subject; an empty payload hides the earlier message.
  * 0; -1: no memory, and the call was not made. */

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 
 #include "common/text/quote.h"
-#include "natsd-front/mqtt/core/amend.h"
 #include "natsd-front/mqtt/core/backlog.h"
 #include "natsd-front/mqtt/core/delivery.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/doubt.h"
 #include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/expiry.h"
 #include "natsd-front/mqtt/core/fetch.h"
 #include "natsd-front/mqtt/core/topic_filter.h"
 #include "natsd-front/mqtt/core/flapper.h"
@@ -25,7 +25,6 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/subscribe.h"
 #include "natsd-front/mqtt/core/will.h"
-#include "natsd-front/mqtt/core/stream_api.h"
 
 #define REVIEW_MS 1000 /* wait after a failure before a session that must expire is loaded again */
 #define EVICTIONS_MAX 4
@@ -87,25 +86,6 @@ mqtt_sessions_free(struct mqtt_tenant *t)
 
 /* ---- sessions without a connected client ---- */
 
-static int64_t
-after_leaving(const struct mqtt_session *s, uint32_t seconds)
-{
-	return (seconds == MQTT_NEVER ? INT64_MAX : s->left_ms + (int64_t)seconds * 1000);
-}
-
-static bool
-is_expired(const struct mqtt_session *s)
-{
-	return (s->expiry_s == 0 || after_leaving(s, s->expiry_s) <= mqtt_now_ms(s->tenant));
-}
-
-static bool
-is_will_due(const struct mqtt_session *s)
-{
-	return (s->will != NULL && (is_expired(s) ||
-	    after_leaving(s, mqtt_will_delay(s->will)) <= mqtt_now_ms(s->tenant)));
-}
-
 static void
 suspend(struct mqtt_session *s)
 {
@@ -134,134 +114,11 @@ detach(struct mqtt_session *s)
 	d->session = NULL;
 }
 
-static void
-set_timer(struct mqtt_session *s)
-{
-	struct mqtt_broker *b = s->tenant->broker;
-	uint32_t seconds = s->loaded ? s->expiry_s : MQTT_NEVER;
-
-	if (s->will != NULL && mqtt_will_delay(s->will) < seconds)
-		seconds = mqtt_will_delay(s->will);
-	if (seconds != MQTT_NEVER)
-		wheel_set(b->timers, &s->timer,
-		    mono_add_ms(b->now, after_leaving(s, seconds) - mqtt_now_ms(s->tenant)));
-}
-
-/*
- * Publishes or drops a due Will after an attempt to rewrite the stored session; returns true if it
- * was published.  Several servers may find the Will due.  Each tries to rewrite the session,
- * JetStream accepts only the first, and only that server publishes.  After an error the Will is
- * published too, since two Wills are better than none.
- */
-static bool
-settle_will(struct mqtt_session *s)
-{
-	bool publishes = s->will_claim != 0 && (s->failed || s->seq != s->will_claim);
-
-	if (s->will_claim != 0)
-		mqtt_will_end(s, publishes);
-	s->will_claim = 0;
-	return (publishes);
-}
-
-static bool
-must_claim_will(const struct mqtt_session *s)
-{
-	return (s->will_stored && s->loaded && s->seq != 0 && mqtt_has_peers(s->tenant) &&
-	    !s->tenant->broker->stopping);
-}
-
 static enum mqtt_state
 step_claimed(struct mqtt_session *s)
 {
-	(void)settle_will(s);
+	(void)mqtt_settle_will(s);
 	s->due = true;
-	return (MQTT_SETTLED);
-}
-
-bool
-mqtt_owner_is_gone(struct mqtt_tenant *t, uint64_t owner, int64_t issued)
-{
-	return (owner != 0 && mqtt_options(t)->mqtt_isolation &&
-	    t->broker->env->standing(t, owner, issued, false) == MQTT_USER_GONE);
-}
-
-static void
-expire_now(struct mqtt_session *s, const char *why)
-{
-	char id[QUOTE_TEXT_MAX];
-
-	mqtt_log(s->tenant, NULL, LOG_LVL_INFO, "Ending MQTT session %s of account \"%s\": %s",
-	    quote(str_of(s->id), id), s->tenant->name, why);
-	s->expiry_s = 0;
-}
-
-static enum mqtt_state
-step_erase(struct mqtt_session *s)
-{
-	if (s->peer_seq > s->seq)
-		return (MQTT_SETTLED);
-	mqtt_record_clear(s, true);
-	mqtt_obsolete_delete(s);
-	mqtt_ledger_delete_obsolete(s);
-	mqtt_amend_purge(s);
-	mqtt_delete(s->tenant, MQTT_SESSIONS, s->seq, &(struct mqtt_call){ .session = s });
-	s->seq = 0;
-	return (MQTT_SETTLED);
-}
-
-/* Among several servers, first stores the session as expired.  That fails if its client has gone on
- * with it elsewhere, and keeps the client from doing so later. */
-static enum mqtt_state
-expire(struct mqtt_session *s)
-{
-	wheel_stop(s->tenant->broker->timers, &s->timer);
-	if (!mqtt_has_peers(s->tenant) || s->tenant->broker->stopping)
-		return (step_erase(s));
-	s->expiry_s = 0;
-	mqtt_record_save(s);
-	s->due = true; /* so that a failure is followed by another attempt */
-	return (MQTT_EXPIRING);
-}
-
-/* Whether the session's remaining work may be left to the next front: a hand-over has begun, and no
- * CONNECT, operator's request or takeover by another server waits to be handled. */
-static bool
-may_leave_work(const struct mqtt_session *s)
-{
-	return (s->tenant->broker->retiring && s->waiter == NULL && s->eviction == NULL && s->peer_seq <= s->seq);
-}
-
-static enum mqtt_state
-step_idle(struct mqtt_session *s)
-{
-	s->due = false;
-	if (s->foreign)
-		mqtt_record_unload(s);
-	if (s->seq != 0 && !is_expired(s) && mqtt_owner_is_gone(s->tenant, s->owner, s->issued))
-		expire_now(s, "its user was removed or revoked");
-	if (is_will_due(s) && must_claim_will(s)) {
-		/*
-		 * Before the Will is published, the session must be written to JetStream, so that
-		 * no other server publishes it too.  A hand-over has begun and might not see the
-		 * reply to that write, so leave the Will to the next front.
-		 */
-		if (may_leave_work(s)) {
-			set_timer(s);
-			return (MQTT_SETTLED);
-		}
-		s->will_claim = s->seq;
-		mqtt_record_save(s);
-		return (MQTT_CLAIMING_WILL);
-	}
-	if (is_will_due(s))
-		mqtt_will_end(s, true);
-	s->dirty |= s->will_stored && s->will == NULL;
-	if (is_expired(s))
-		return (s->seq != 0 ? expire(s) : MQTT_SETTLED);
-	set_timer(s);
-	if (s->dirty && s->loaded)
-		mqtt_record_save(s);
 	return (MQTT_SETTLED);
 }
 
@@ -315,7 +172,7 @@ step_failed(struct mqtt_session *s)
 
 	if (s->shared > 0 || s->doubts > 0)
 		mqtt_doubt_until_swept(s->tenant);
-	(void)settle_will(s);
+	(void)mqtt_settle_will(s);
 	if (s->device != NULL)
 		detach(s);
 	if (s->save_conflicted && s->will_stored && mqtt_has_peers(s->tenant))
@@ -347,7 +204,7 @@ step_evict_record(struct mqtt_session *s)
 	} else if (s->evictions++ >= EVICTIONS_MAX) {
 		end_eviction(s, MQTT_EVICTION_FAILED);
 	} else {
-		expire_now(s, "an operator asked for it");
+		mqtt_expire_now(s, "an operator asked for it");
 		s->foreign = false;
 		mqtt_record_save(s);
 	}
@@ -481,7 +338,7 @@ static enum mqtt_state
 step_opened(struct mqtt_session *s)
 {
 	mqtt_ledger_claim(s);
-	if (settle_will(s))
+	if (mqtt_settle_will(s))
 		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
 	return (MQTT_ACCEPTING);
 }
@@ -508,7 +365,7 @@ refuse_stranger(const struct mqtt_session *s, struct mqtt_device *d)
 static bool
 is_alive(const struct mqtt_session *s)
 {
-	return (s->seq != 0 && (!is_expired(s) || (s->foreign && s->expiry_s == 0)));
+	return (s->seq != 0 && (!mqtt_is_expired(s) || (s->foreign && s->expiry_s == 0)));
 }
 
 static bool
@@ -528,11 +385,11 @@ step_open(struct mqtt_session *s)
 	mqtt_will_review(d);
 	if (d->refusal != 0)
 		return (MQTT_SETTLED);
-	s->resumed = s->seq != 0 && !d->clean_start && !is_expired(s) && !is_ownerless(s);
-	if (s->will != NULL && (!s->resumed || is_will_due(s)) && must_claim_will(s))
+	s->resumed = s->seq != 0 && !d->clean_start && !mqtt_is_expired(s) && !is_ownerless(s);
+	if (s->will != NULL && (!s->resumed || mqtt_is_will_due(s)) && mqtt_must_claim_will(s))
 		s->will_claim = s->seq;
 	else
-		mqtt_will_end(s, !s->resumed || is_will_due(s));
+		mqtt_will_end(s, !s->resumed || mqtt_is_will_due(s));
 	if (s->resumed)
 		recall_deliveries(s);
 	else if (s->seq != 0)
@@ -624,7 +481,7 @@ step_for_event(const struct mqtt_session *s)
 	if (s->review_due)
 		return (step_review);
 	if (s->due)
-		return (step_idle);
+		return (mqtt_step_idle);
 	if (s->eviction != NULL)
 		return (step_evict);
 	if (s->backlog_due)
@@ -639,7 +496,7 @@ step_for_event(const struct mqtt_session *s)
 static bool
 leaves_backlog(const struct mqtt_session *s)
 {
-	return (may_leave_work(s) && s->fetch != NULL && s->device != NULL);
+	return (mqtt_may_leave_work(s) && s->fetch != NULL && s->device != NULL);
 }
 
 /* The step to take once all requests of the present state are answered; NULL: none. */
@@ -678,7 +535,7 @@ next_step(const struct mqtt_session *s)
 	case MQTT_CLAIMING_WILL:
 		return (step_claimed);
 	case MQTT_EXPIRING:
-		return (step_erase);
+		return (mqtt_step_erase);
 	case MQTT_EVICTING:
 		return (step_evict_record);
 	}
@@ -844,7 +701,7 @@ mqtt_session_continue(struct mqtt_session *s)
 		suspend(s);
 		s->dirty = true;
 	} else {
-		set_timer(s);
+		mqtt_expiry_set_timer(s);
 	}
 	if (s->fetch == NULL)
 		id_table_free(&s->live);

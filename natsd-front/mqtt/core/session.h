@@ -55,10 +55,6 @@ void mqtt_session_review(struct mqtt_tenant *, const char *id);
 void mqtt_session_evict(struct mqtt_tenant *, const char *id, void *token);
 void mqtt_session_timer(struct wheel_timer *, void *unused);
 
-/* mqtt_owner_is_gone - true if mqtt_isolation is on and this user was removed or revoked, so that
- * its sessions have to end. */
-bool mqtt_owner_is_gone(struct mqtt_tenant *, uint64_t owner, int64_t issued);
-
 void mqtt_sessions_free(struct mqtt_tenant *);
 
 /*

@@ -17,6 +17,7 @@
 #include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 /* ---- the record's JSON key "retained": the retained messages that are not delivered yet ---- */
 

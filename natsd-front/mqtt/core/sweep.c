@@ -9,6 +9,7 @@
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/session_record.h"
 #include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/expiry.h"
 #include "natsd-front/mqtt/core/session.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
