@@ -41,7 +41,9 @@ list_waiting(struct mqtt_session *s)
 	struct mqtt_flight *f = TAILQ_FIRST(&s->waiting);
 
 	for (size_t i = 0; f != NULL && i < MQTT_LEDGER_MAX; i++, f = TAILQ_NEXT(f, link)) {
-		if (s->ledger.count >= MQTT_LEDGER_MAX && (i > 0 || s->in_flight > 0))
+		uint32_t most = f->retained_for != NULL ? MQTT_LEDGER_RETAINED_MAX : MQTT_LEDGER_MAX;
+
+		if (s->ledger.count >= most && (i > 0 || s->in_flight > 0))
 			break;
 		if (needs_ledger(s, f) && f->listed == 0 && mqtt_flight_ensure_id(s, f))
 			mqtt_flight_list(s, f);

@@ -4,7 +4,8 @@
  *
  * JetStream cannot make a deletion depend on who owns the session.  So these are deleted only after
  * the session's record has been saved without them, which fails if another server has taken the
- * session over.  If the process ends in between, orphan_consumers.h finds the consumers.
+ * session over.  session_record.c has the exception for a full stream.  If the process ends in
+ * between, orphan_consumers.h finds the consumers.
  */
 #ifndef FRONT_MQTT_CORE_OBSOLETE_H
 #define FRONT_MQTT_CORE_OBSOLETE_H

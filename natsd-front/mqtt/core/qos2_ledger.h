@@ -22,8 +22,9 @@
 #include "natsd-front/mqtt/core/state.h"
 
 /* Most QoS 2 deliveries in a session's stored list of packet identifiers; bounds the size of a
- * write. */
+ * write.  The lines of retained messages are short, so more of those fit. */
 #define MQTT_LEDGER_MAX 256u
+#define MQTT_LEDGER_RETAINED_MAX (16 * MQTT_LEDGER_MAX)
 
 /* The sequence of a ledger that a front before 1.2 has handed over; the next write is unconditional. */
 #define MQTT_LEDGER_UNKNOWN UINT64_MAX

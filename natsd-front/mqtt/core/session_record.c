@@ -260,15 +260,36 @@ note_conflict(struct mqtt_session *s, const char *why)
 }
 
 static void
+on_verified(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_session *s = call->session;
+
+	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE) {
+		mqtt_session_fail(s, "loading session record", r->error);
+	} else if (mqtt_json_number(pick(r->json, "message"), "seq") != s->seq) {
+		note_conflict(s, "another server has changed it");
+	} else if (s->state != MQTT_EXPIRING) {
+		mqtt_obsolete_delete(s);
+		mqtt_record_save(s);
+	}
+}
+
+/* JetStream may refuse a save for lack of the very space that the deletions behind it would free.
+ * They then go first, if reading the record shows that no other server has changed it. */
+static void
 on_saved(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (mqtt_is_conflict(r))
-		note_conflict(call->session, r->error);
-	else if (r->error != NULL)
-		mqtt_session_fail(call->session, "unable to persist session", r->error);
-	else {
-		call->session->seq = mqtt_json_number(r->json, "seq");
-		mqtt_amend_purge(call->session);
+	struct mqtt_session *s = call->session;
+
+	if (r->error == NULL) {
+		s->seq = mqtt_json_number(r->json, "seq");
+		mqtt_amend_purge(s);
+	} else if (mqtt_is_conflict(r)) {
+		note_conflict(s, r->error);
+	} else if (mqtt_is_refusal(r) && (mqtt_has_obsolete(s) || s->state == MQTT_EXPIRING)) {
+		mqtt_sessions_get(s->tenant, s->hash, "", &(struct mqtt_call){ .done = on_verified, .session = s });
+	} else {
+		mqtt_session_fail(s, "unable to persist session", r->error);
 	}
 }
 
@@ -290,14 +311,14 @@ mqtt_record_save(struct mqtt_session *s)
 /*
  * Saves the session's deliveries and the filter `f`, which may be NULL.  If possible only that
  * change is stored (amend.h).  A shared subscription needs a full save, since the scan of stored
- * sessions (sweep.c) does not read such changes.
+ * sessions (sweep.c) does not read such changes.  So does a deletion, for the sake of on_saved().
  */
 void
 mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
 {
 	struct json_out *j;
 
-	if (!mqtt_may_amend(s) || (f != NULL && f->shared)) {
+	if (!mqtt_may_amend(s) || (f != NULL && f->shared) || mqtt_has_obsolete(s)) {
 		mqtt_record_save(s);
 		return;
 	}
@@ -437,7 +458,10 @@ load(struct mqtt_session *s, const struct mqtt_context *merged)
 	s->expiry_s = expiry == 0 || expiry > MQTT_NEVER ? MQTT_NEVER : (uint32_t)expiry;
 	if (pick_bool(record, "clean"))
 		s->expiry_s = 0;
-	s->left_ms = left == 0 || left > (uint64_t)now_ms ? now_ms : (int64_t)left;
+	s->foreign = mqtt_record_is_foreign(s->tenant, record);
+	/* If this server could not store the time of the disconnect, the one in memory still holds. */
+	if (left != 0 || s->foreign || s->left_ms == 0)
+		s->left_ms = left == 0 || left > (uint64_t)now_ms ? now_ms : (int64_t)left;
 	for (uint32_t i = 0; i < subs->count; i++)
 		if (load_filter(s, merged, &subs->at[i]) != 0)
 			mqtt_session_fail(s, "loading session record", "out of memory");
@@ -453,7 +477,6 @@ load(struct mqtt_session *s, const struct mqtt_context *merged)
 		mqtt_session_fail(s, "loading session record", "out of memory");
 	s->owner = mqtt_record_owner(s->tenant, record);
 	s->issued = (int64_t)mqtt_json_number(record, "issued");
-	s->foreign = mqtt_record_is_foreign(s->tenant, record);
 	s->dirty = (expiry != 0 || s->will_stored) && left == 0;
 }
 

@@ -56,6 +56,12 @@ mqtt_is_conflict(const struct mqtt_reply *r)
 	return (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE);
 }
 
+bool
+mqtt_is_refusal(const struct mqtt_reply *r)
+{
+	return (r->code != 0 && r->code != MQTT_JS_NO_LEADER);
+}
+
 /* Decodes a base64 string.  The result's length is SIZE_MAX for invalid input or no memory. */
 static struct str
 decode(struct json_value value, struct arena *memory)

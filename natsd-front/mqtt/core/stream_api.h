@@ -22,6 +22,9 @@ void mqtt_delete(struct mqtt_tenant *, const char *stream, uint64_t seq, const s
 struct str mqtt_expectation(uint64_t seq, char out[MQTT_EXPECTATION_MAX]);
 bool mqtt_is_conflict(const struct mqtt_reply *);
 
+/* mqtt_is_refusal - whether JetStream has certainly not carried the request out, unlike after a timeout. */
+bool mqtt_is_refusal(const struct mqtt_reply *);
+
 struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
 	uint64_t seq;
 	struct str subject, headers, payload;

@@ -231,7 +231,7 @@ is_refused(const struct mqtt_call *call, const struct mqtt_reply *r)
 	    quote(str_of(s->change->items[call->tag].key), key), quote(str_of(r->error), why));
 	s->change->codes[call->tag] = MQTT_FAILED;
 	s->change->items[call->tag].wants_retained = false;
-	if (s->failed || r->code == 0 || r->code == MQTT_JS_NO_LEADER)
+	if (s->failed || !mqtt_is_refusal(r))
 		mqtt_session_fail(s, "unable to subscribe", r->error);
 	return (!s->failed);
 }
@@ -367,6 +367,8 @@ save_and_create(struct mqtt_session *s, bool was_saved)
 	const struct mqtt_change *ch = s->change;
 	struct mqtt_filter *f = ch->count == 1 && ch->codes[0] < MQTT_FAILED ? filter_of(s, 0) : NULL;
 
+	if (!ch->had_releases && s->ledger.token != 0 && s->expiry_s != 0)
+		mqtt_ledger_load(s, 0); /* an earlier session may have left one */
 	if (s->dirty && was_saved && f != NULL)
 		mqtt_record_update(s, f);
 	else if (s->dirty)
