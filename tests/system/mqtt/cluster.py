@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """MQTT on several servers.  The mixed cases need a nats-server, named by $NATSD_PEER or found in $PATH."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -9,12 +10,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import Server, Skip, becomes, equal, main, read_text, test, true, wait_until
+from harness import Closed, Server, Skip, becomes, equal, main, read_text, test, true, wait_until
 from harness.mqtt import (
 	CONNACK,
 	PUBACK,
 	PUBREC,
 	PUBREL,
+	SESSION_EXPIRY,
 	Device,
 	Message,
 	api,
@@ -221,6 +223,49 @@ def mixed_takeover_with_unfinished_deliveries():
 	with cluster(nats_server(), None, None, options='ack_wait: "2s"') as (a, b, _):
 		check_unfinished_deliveries(a, b, "forth")
 		check_unfinished_deliveries(b, a, "back")
+
+
+SMALL_ACCOUNT = "no_auth_user: u, accounts { A { jetstream { max_file: 3MB, max_mem: 10MB }, users: [{user: u, password: p}] } }"
+
+
+def fill_account(server):
+	"""With ever smaller messages, so that no session record fits any more."""
+	for d, size in [(Device(server, f"filler{size}", clean=False), size) for size in (20000, 500, 1)]:
+		with contextlib.suppress(Closed):
+			for _ in range(400):
+				d.publish("t", "x" * size, 1)
+	server.wait_log("resource limits exceeded")
+
+
+@test(server=False, natsd_only=True)
+def a_session_whose_backlog_fills_the_account_expires():
+	with cluster(None, None, None, rest=SMALL_ACCOUNT) as (a, b, c):
+		d = Device(a, "d", v5=True, clean=False, properties=[(SESSION_EXPIRY, 1)]).subscribe("t", 1)
+		fill_account(a)
+		d.leave()
+		wait_empty(a, "msgs")
+		wait_until(lambda: all(api(s, "INFO")["storage"] < 100000 for s in (a, b, c)), "the account's usage to drop", every=0.1)
+		Device(b)
+
+
+@test(config=config(rest=SMALL_ACCOUNT), natsd_only=True)
+def a_clean_start_frees_a_full_account(server):
+	Device(server, "d", clean=False).subscribe("t", 1).leave()
+	fill_account(server)
+	Device(server, "d")
+	wait_empty(server, "msgs")
+
+
+@test(server=False)
+def mixed_clean_start_leaves_packet_identifiers_behind():
+	with cluster(nats_server(), None, None) as (a, b, _):
+		for payload in "12":
+			d = Device(b, "d", clean=False).subscribe("t", 2)
+			Device(b).publish("t", payload, 2)
+			d.expect("t", payload, 2)
+			d.leave()
+			Device(a, "d").leave()
+			wait_empty(a, "out", "consumer_count")
 
 
 @test(server=False, natsd_only=True)

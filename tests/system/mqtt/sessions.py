@@ -125,6 +125,16 @@ def retained_messages_need_no_consumer(server):
 	equal(len(Device(server).subscribe("kept/#").drain()), 60)
 
 
+@test(config=config(), natsd_only=True)
+def retained_messages_of_qos_2_precede_a_newer_one(server):
+	publisher = Device(server)
+	for i in range(600):
+		publisher.publish(f"r/{i}", "old", 2, True)
+	d = Device(server, "d", clean=False).subscribe("r/+", 2)
+	publisher.publish("r/599", "new")
+	equal([d.message().payload for _ in range(601)][-2:], ["old", "new"])
+
+
 ONE_CONSUMER = config(rest="no_auth_user: u, accounts { A { jetstream { max_consumers: 1 }, users: [{user: u, password: p}] } }")
 
 
