@@ -96,6 +96,7 @@ static void
 restore_elsewhere(const struct backup *b)
 {
 	struct stream *s = stream_add(&(struct stream){ .name = b->of->name, .kind = AD_HOC, .in_memory = b->of->in_memory,
+	    .replicas = (unsigned)reply_number(b->request->first, "config.num_replicas"),
 	    .account = FIRST_CLIENT_ACCOUNT + (b->of->account - FIRST_CLIENT_ACCOUNT + 1) % CLIENT_ACCOUNTS });
 	struct client *c = client_new("restore", s->account);
 
