@@ -134,6 +134,7 @@ mqtt_step_idle(struct mqtt_session *s)
 		}
 		s->will_claim = s->seq;
 		mqtt_record_save(s);
+		s->due = true; /* so that the session is loaded again after a failure */
 		return (MQTT_CLAIMING_WILL);
 	}
 	if (mqtt_is_will_due(s))

@@ -148,8 +148,6 @@ on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 	int rc = mqtt_stored_of(call->tenant, r->json, &m);
 
 	s->ledger.seq = rc == 0 ? m.seq : 0;
-	/* The next save shows whether this is the ledger of a newer owner, which must not be replaced. */
-	s->dirty |= rc == 0 && s->device != NULL && s->device->accepted;
 	if (rc == 0)
 		rc = restore(s, m.payload);
 	if (rc != 0 && r->code != MQTT_JS_NO_MESSAGE)

@@ -104,6 +104,7 @@ detach(struct mqtt_session *s)
 	struct mqtt_device *d = s->device;
 
 	if (d->accepted) {
+		s->will_is_done = false;
 		mqtt_will_move_to_session(d);
 		s->dirty |= d->expiry_s != MQTT_NEVER || s->expiry_s != MQTT_NEVER || s->will_stored;
 		s->expiry_s = d->expiry_s;
@@ -118,7 +119,6 @@ static enum mqtt_state
 step_claimed(struct mqtt_session *s)
 {
 	(void)mqtt_settle_will(s);
-	s->due = true;
 	return (MQTT_SETTLED);
 }
 
@@ -286,6 +286,13 @@ step_changed(struct mqtt_session *s)
 	}
 	mqtt_change_measure(s);
 	return (MQTT_MEASURING);
+}
+
+static enum mqtt_state
+step_change(struct mqtt_session *s)
+{
+	mqtt_change_apply(s);
+	return (MQTT_CHANGING);
 }
 
 /* ---- CONNECT; the functions are in reverse order of execution ---- */
@@ -522,6 +529,8 @@ next_step(const struct mqtt_session *s)
 		return (step_reopen);
 	case MQTT_ACCEPTING:
 		return (s->save_conflicted ? step_reload_ledger : step_accept);
+	case MQTT_PREPARING:
+		return (step_change);
 	case MQTT_CHANGING:
 		return (step_changed);
 	case MQTT_MEASURING:
@@ -599,7 +608,7 @@ mqtt_session_change(struct mqtt_device *d, struct mqtt_packet *p)
 		return (false);
 	}
 	if (mqtt_change_begin(d, p))
-		s->state = MQTT_CHANGING;
+		s->state = MQTT_PREPARING;
 	mqtt_session_proceed(s);
 	return (true);
 }

@@ -15,7 +15,7 @@
  *	eviction	closes the device, then EVICTING until no record is left
  *	backlog shrank	SAVING_BACKLOG
  *	CONNECT		closes the old device, SETTING_UP, CONVERTING, LOADING, OPENING, ACCEPTING, [FETCHING]
- *	SUBSCRIBE	CHANGING, MEASURING, CONFIRMING, FETCHING
+ *	SUBSCRIBE	PREPARING, CHANGING, MEASURING, CONFIRMING, FETCHING
  *
  * The device may vanish in any state.  A failure ends any state, and closes the device.
  *

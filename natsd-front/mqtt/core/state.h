@@ -342,7 +342,8 @@ enum mqtt_state {
 	MQTT_RELOADING_LEDGER,
 	MQTT_ACCEPTING,
 
-	MQTT_CHANGING, /* the first step of a SUBSCRIBE or UNSUBSCRIBE */
+	MQTT_PREPARING, /* the first step of a SUBSCRIBE or UNSUBSCRIBE */
+	MQTT_CHANGING,
 	MQTT_MEASURING,
 	MQTT_CONFIRMING,
 	MQTT_FETCHING,
@@ -435,6 +436,8 @@ struct mqtt_session MEMBERS(
 	 * replace; else 0.
 	 */
 	TRANSIENT(uint64_t will_claim)
+	/* the last client's Will was published, so it is ignored if the stored session still has it */
+	TRANSIENT(bool will_is_done)
 	DERIVED(bool no_local) /* some filter has the option No Local */
 
 	/* An amendment stores a change to the session without rewriting its whole record (amend.h).

@@ -11,7 +11,6 @@
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/fetch.h"
-#include "natsd-front/mqtt/core/flight.h"
 #include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/topic_filter.h"
 #include "natsd-front/mqtt/core/session_record.h"
@@ -30,14 +29,15 @@ struct mqtt_change {
 	/* When the subscriptions were made.  Retained messages are read only after other workers
 	 * have sent JetStream those published before this time.  0: no need to wait. */
 	struct mono subscribed;
-	bool had_releases; /* the session had a consumer of PUBRELs before */
+	uint32_t identifier; /* the SUBSCRIBE's Subscription Identifier */
 	struct item {
-		char *key; /* NULL: the filter is invalid */
+		char *key; /* NULL: the filter is refused before it is looked up */
+		uint8_t options;
 		bool wants_retained;
 		/* the session had this filter before, with these options and this identifier */
 		bool was_known;
-		uint8_t options;
-		uint32_t identifier;
+		uint8_t old_options;
+		uint32_t old_identifier;
 	} items[];
 };
 
@@ -107,10 +107,6 @@ mqtt_change_may_read_retained(struct mqtt_session *s)
 void
 mqtt_change_measure(struct mqtt_session *s)
 {
-	if (!s->change->had_releases && memchr(s->change->codes, 2, s->change->count) == NULL) {
-		mqtt_releases_drop(s, true); /* no filter was granted QoS 2 */
-		mqtt_ledger_clear(s, true);
-	}
 	for (size_t i = 0; i < s->change->count; i++) {
 		struct mqtt_filter *f = s->change->items[i].wants_retained ? filter_of(s, i) : NULL;
 
@@ -137,7 +133,7 @@ change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t cou
 		return (NULL);
 	}
 	*ch = (struct mqtt_change){ .type = type, .id = id, .count = count,
-		.codes = (uint8_t *)&ch->items[count], .had_releases = d->session->releases.name[0] != '\0' };
+		.codes = (uint8_t *)&ch->items[count] };
 	d->session->change = ch;
 	d->deferring = type == MQTT_SUBSCRIBE;
 	mqtt_pause(d);
@@ -190,26 +186,20 @@ has_consumers(const struct mqtt_filter *f)
 	return (f->parts[0].consumer.name[0] != '\0');
 }
 
-/* Undoes a refused filter of a SUBSCRIBE.  An earlier subscription to it goes on with its backlog,
- * unless asking for QoS 0 has already dropped its consumers. */
+/* Undoes a refused filter of a SUBSCRIBE.  An earlier subscription to it goes on, with its backlog.
+ * One that is at QoS 0 by now stays so, since its consumers are gone. */
 static void
 revert(struct mqtt_session *s, size_t item)
 {
-	const struct item *before = &s->change->items[item];
+	const struct item *it = &s->change->items[item];
 	struct mqtt_filter *f = filter_of(s, item);
 
-	if (f == NULL || (before->was_known && f->options == before->options && f->identifier == before->identifier))
+	if (f == NULL || (it->was_known && (!has_consumers(f) ||
+	    (f->options == it->old_options && f->identifier == it->old_identifier))))
 		return;
-	if (!before->was_known || (MQTT_MAX_QOS(before->options) > 0 && !has_consumers(f)) ||
-	    mqtt_filter_set(f, before->options, before->identifier) != 0) {
+	if (!it->was_known || mqtt_filter_set(f, it->old_options, it->old_identifier) != 0)
 		mqtt_filter_remove(f, true);
-		return;
-	}
-	/* Messages that have arrived meanwhile were encoded with the refused options; they are fetched again. */
-	MQTT_FOREACH_FLIGHT(held, &s->held)
-		if (held->part != NULL && held->part->filter == f && !f->shared)
-			mqtt_flight_drop_packet(s, held);
-	if (s->device != NULL && !mqtt_is_closing(s->device))
+	else if (s->device != NULL && !mqtt_is_closing(s->device))
 		(void)mqtt_filter_start(f);
 }
 
@@ -234,13 +224,6 @@ is_refused(const struct mqtt_call *call, const struct mqtt_reply *r)
 	if (s->failed || !mqtt_is_refusal(r))
 		mqtt_session_fail(s, "unable to subscribe", r->error);
 	return (!s->failed);
-}
-
-static void
-on_releases_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
-{
-	if (is_refused(call, r))
-		revert(call->session, call->tag);
 }
 
 /* The limit refuses only a consumer that does not exist.  So an earlier subscription that needs it
@@ -278,32 +261,29 @@ check_quota(const struct mqtt_session *s)
 /* Subscribes to the filter at position `item` of the SUBSCRIBE.  Returns the granted QoS or a
  * reason code. */
 static unsigned
-subscribe(struct mqtt_session *s, size_t item, uint8_t options, uint32_t identifier)
+subscribe(struct mqtt_session *s, size_t item)
 {
+	struct item *it = &s->change->items[item];
 	struct mqtt_filter *f = filter_of(s, item);
-	bool is_known = f != NULL;
-	unsigned skips_retained = MQTT_RETAINED_NEVER | (is_known ? MQTT_RETAINED_IF_NEW : 0);
+	unsigned skips_retained = MQTT_RETAINED_NEVER | (f != NULL ? MQTT_RETAINED_IF_NEW : 0);
 	uint32_t consumers = s->consumers;
 	enum mqtt_code code;
 
-	if (f == NULL && (f = mqtt_filter_new(s, str_of(s->change->items[item].key))) == NULL)
+	it->was_known = f != NULL;
+	if (s->device == NULL || (MQTT_MAX_QOS(it->options) == 2 && s->releases.name[0] == '\0') ||
+	    (f == NULL && (f = mqtt_filter_new(s, str_of(it->key))) == NULL))
 		return (MQTT_FAILED);
-	/* A shared subscription gets at most QoS 1: it passes unacknowledged messages to other
-	 * members, which QoS 2 forbids. */
-	if (MQTT_MAX_QOS(options) == 2 && (f->shared || mqtt_options(s->tenant)->mqtt_downgrade_qos2))
-		options--;
-	s->change->items[item].was_known = is_known;
-	s->change->items[item].options = f->options;
-	s->change->items[item].identifier = f->identifier;
-	code = mqtt_filter_set(f, options, identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
+	it->old_options = f->options;
+	it->old_identifier = f->identifier;
+	code = mqtt_filter_set(f, it->options, s->change->identifier) != 0 ? MQTT_FAILED : mqtt_filter_start(f);
 	if (code == MQTT_OK && s->consumers > consumers)
 		code = check_quota(s);
 	if (code != MQTT_OK) {
 		revert(s, item);
 		return (code);
 	}
-	s->change->items[item].wants_retained = !f->shared && (options & skips_retained) == 0;
-	return (MQTT_MAX_QOS(options));
+	it->wants_retained = !f->shared && (it->options & skips_retained) == 0;
+	return (MQTT_MAX_QOS(it->options));
 }
 
 /* The filter's key, "<subject>[ $share/<group>]", which the caller frees.  NULL: the filter is
@@ -345,17 +325,6 @@ key_in(const struct mqtt_session *s, struct str filter)
 	return (key_of(filter, false, true));
 }
 
-static void
-create_consumers(struct mqtt_filter *f, size_t item)
-{
-	struct mqtt_session *s = f->session;
-
-	if (MQTT_MAX_QOS(f->options) == 2)
-		mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_config(s, NULL),
-		    &(struct mqtt_call){ .done = on_releases_consumer, .session = s, .tag = item });
-	mqtt_filter_create(f, &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = item });
-}
-
 /*
  * After a SUBSCRIBE, stores the session and creates the filters' consumers.  For a single filter,
  * only the change is stored if possible: rewriting the whole session for each of many SUBSCRIBEs
@@ -367,42 +336,85 @@ save_and_create(struct mqtt_session *s, bool was_saved)
 	const struct mqtt_change *ch = s->change;
 	struct mqtt_filter *f = ch->count == 1 && ch->codes[0] < MQTT_FAILED ? filter_of(s, 0) : NULL;
 
-	if (!ch->had_releases && s->ledger.token != 0 && s->expiry_s != 0)
-		mqtt_ledger_load(s, 0); /* an earlier session may have left one */
 	if (s->dirty && was_saved && f != NULL)
 		mqtt_record_update(s, f);
 	else if (s->dirty)
 		mqtt_record_save(s);
 	for (size_t i = 0; i < ch->count; i++)
 		if (ch->codes[i] < MQTT_FAILED && (f = filter_of(s, i)) != NULL)
-			create_consumers(f, i);
+			mqtt_filter_create(f,
+			    &(struct mqtt_call){ .done = on_consumer, .session = s, .tag = i });
+}
+
+void
+mqtt_change_apply(struct mqtt_session *s)
+{
+	struct mqtt_broker *b = s->tenant->broker;
+	struct mqtt_change *ch = s->change;
+	bool was_saved = !s->dirty;
+
+	for (size_t i = 0; i < ch->count; i++)
+		if (ch->items[i].key != NULL)
+			ch->codes[i] = (uint8_t)(ch->type == MQTT_SUBSCRIBE ? subscribe(s, i) : unsubscribe(s, i));
+	if (ch->type == MQTT_SUBSCRIBE) {
+		(void)b->env->earlier_retained_are_sent(b, &ch->subscribed);
+		save_and_create(s, was_saved);
+	}
+}
+
+static void
+on_releases_consumer(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (is_refused(call, r)) {
+		mqtt_releases_drop(call->session, false);
+		mqtt_ledger_clear(call->session, true);
+	}
+}
+
+/* Creates the consumer of PUBRELs, without which no QoS 2 delivery could end.  Also reads a ledger
+ * that an earlier session may have left; the save that follows shows that it is no newer owner's. */
+static void
+prepare_qos2(struct mqtt_session *s, size_t item)
+{
+	mqtt_releases_name(s);
+	if (s->expiry_s != 0)
+		mqtt_ledger_load(s, 0);
+	mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_config(s, NULL),
+	    &(struct mqtt_call){ .done = on_releases_consumer, .session = s, .tag = item });
+}
+
+/* A shared subscription gets at most QoS 1: it passes unacknowledged messages to other members,
+ * which QoS 2 forbids. */
+static uint8_t
+permitted_options(const struct mqtt_session *s, const char *key, uint8_t options)
+{
+	bool is_capped = strchr(key, ' ') != NULL || mqtt_options(s->tenant)->mqtt_downgrade_qos2;
+
+	return (MQTT_MAX_QOS(options) == 2 && is_capped ? options - 1 : options);
 }
 
 bool
 mqtt_change_begin(struct mqtt_device *d, struct mqtt_packet *p)
 {
-	uint32_t identifier = mqtt_property_number(p->properties, MQTT_SUBSCRIPTION_ID, 0);
+	struct mqtt_change *ch = change_begin(d, p->type, p->id, p->nfilters);
 	struct mqtt_session *s = d->session;
-	bool was_saved = !s->dirty;
-	struct mqtt_change *ch;
 	struct str filter;
 	uint8_t options;
 
-	if ((ch = change_begin(d, p->type, p->id, p->nfilters)) == NULL)
+	if (ch == NULL)
 		return (false);
+	ch->identifier = mqtt_property_number(p->properties, MQTT_SUBSCRIPTION_ID, 0);
 	for (size_t i = 0; mqtt_next_filter(p, &filter, &options); i++) {
+		struct item *it = &ch->items[i];
+
 		if (p->type == MQTT_SUBSCRIBE && ch->count > FILTERS_MAX)
 			ch->codes[i] = MQTT_QUOTA_EXCEEDED;
-		else if ((ch->items[i].key = key_in(s, filter)) == NULL)
+		else if ((it->key = key_in(s, filter)) == NULL)
 			ch->codes[i] = MQTT_BAD_FILTER;
 		else if (p->type == MQTT_SUBSCRIBE)
-			ch->codes[i] = (uint8_t)subscribe(s, i, options, identifier);
-		else
-			ch->codes[i] = (uint8_t)unsubscribe(s, i);
-	}
-	if (p->type == MQTT_SUBSCRIBE) {
-		(void)d->broker->env->earlier_retained_are_sent(d->broker, &ch->subscribed);
-		save_and_create(s, was_saved);
+			it->options = permitted_options(s, it->key, options);
+		if (MQTT_MAX_QOS(it->options) == 2 && s->releases.name[0] == '\0')
+			prepare_qos2(s, i);
 	}
 	return (true);
 }

@@ -1,12 +1,13 @@
 /*
  * subscribe - the work of a SUBSCRIBE or UNSUBSCRIBE; session.c takes it through these stages:
  *
- *	change the filters --> store the session, create consumers
+ *	for the session's first QoS 2, create its consumer of PUBRELs
+ *	  --> change the filters --> store the session, create their consumers
  *	  --> find and store the range of matching retained messages
  *	  --> acknowledge --> fetch those retained messages
  *
- * The client's input is paused meanwhile.  The session is stored before consumers are created, so
- * that a crash leaves no consumer that the stored session does not name.
+ * The client's input is paused meanwhile.  The session is stored before the filters' consumers are
+ * created, so that a crash leaves none of them that the stored session does not name.
  */
 #ifndef FRONT_MQTT_CORE_SUBSCRIBE_H
 #define FRONT_MQTT_CORE_SUBSCRIBE_H
@@ -14,13 +15,16 @@
 #include "natsd-front/mqtt/core/state.h"
 
 /*
- * mqtt_change_begin - starts a SUBSCRIBE or UNSUBSCRIBE: changes the filters, and begins to save
- * the session and create consumers.  False: no memory, and the client is being closed.
+ * mqtt_change_begin - starts a SUBSCRIBE or UNSUBSCRIBE.  False: no memory, and the client is being
+ * closed.
+ *
+ * mqtt_change_apply - changes the filters, and begins to save the session and create consumers.
  *
  * mqtt_change_resume - call after CONNACK.  True: the session is still owed retained messages, and
  * fetching them begins.
  */
 bool mqtt_change_begin(struct mqtt_device *, struct mqtt_packet *);
+void mqtt_change_apply(struct mqtt_session *);
 bool mqtt_change_resume(struct mqtt_session *);
 
 /* mqtt_change_continue - begins only the last stage of a SUBSCRIBE, which fetches the retained

@@ -52,10 +52,8 @@ void
 mqtt_releases_drop(struct mqtt_session *s, bool erase)
 {
 	mqtt_inbox_close(s->tenant, &s->releases.inbox);
-	if (erase && exists(&s->releases)) {
+	if (erase && exists(&s->releases))
 		mqtt_obsolete_add(s, &s->releases);
-		s->dirty = true;
-	}
 	s->releases.name[0] = '\0';
 }
 

@@ -107,6 +107,7 @@ mqtt_will_end(struct mqtt_session *s, bool publishes)
 	if (will != NULL && publishes &&
 	    !s->tenant->broker->env->denies(s->tenant, str_of(will->user), str_of(will->subject)))
 		mqtt_publish_unchecked(s, &will->publish, str_of(will->subject), str_of(will->user));
+	s->will_is_done |= will != NULL && publishes;
 	mqtt_will_free(will);
 	s->will = NULL;
 }
@@ -183,7 +184,7 @@ mqtt_will_load(struct mqtt_session *s, struct json_value record)
 	struct wr text;
 
 	s->will_stored = from.kind != JSON_NULL;
-	if (!s->will_stored)
+	if (!s->will_stored || (s->will_is_done && !s->foreign))
 		return (0);
 	if ((s->will = calloc(1, sizeof(*s->will) + properties.n + payload.n)) == NULL)
 		return (-1);

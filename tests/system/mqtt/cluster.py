@@ -17,6 +17,7 @@ from harness.mqtt import (
 	PUBREC,
 	PUBREL,
 	SESSION_EXPIRY,
+	WILL_DELAY,
 	Device,
 	Message,
 	api,
@@ -246,6 +247,18 @@ def a_session_whose_backlog_fills_the_account_expires():
 		wait_empty(a, "msgs")
 		wait_until(lambda: all(api(s, "INFO")["storage"] < 100000 for s in (a, b, c)), "the account's usage to drop", every=0.1)
 		Device(b)
+
+
+@test(server=False, natsd_only=True)
+def a_delayed_will_goes_out_once_in_a_full_account():
+	with cluster(None, None, None, rest=SMALL_ACCOUNT) as (a, _, _):
+		will = Message("w", "gone", properties=[(WILL_DELAY, 1)])
+		d = Device(a, "d", v5=True, clean=False, properties=[(SESSION_EXPIRY, 3)], will=will).subscribe("t", 1)
+		watcher = Device(a).subscribe("w")
+		fill_account(a)
+		d.link.socket.close()
+		wait_empty(a, "msgs")
+		equal([m.payload for m in watcher.drain()], ["gone"])
 
 
 @test(config=config(rest=SMALL_ACCOUNT), natsd_only=True)

@@ -154,6 +154,21 @@ def a_refused_higher_qos_keeps_the_subscription(server):
 
 
 @test(config=ONE_CONSUMER, natsd_only=True)
+def a_filter_occurs_twice_in_a_refused_subscribe(server):
+	Device(server).leave()
+	api(server, "CONSUMER.CREATE.$MQTT_out.c", {"stream_name": "$MQTT_out", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+	d = Device(server, "d", clean=False).subscribe("zero")
+	for topic, wanted, codes in (("a", (2, 1), [0x80, 1]), ("a", (2, 2), [0x80, 0x80]), ("zero", (1, 1), [0x80, 0x80])):
+		d.send(packet(SUBSCRIBE, u16(1) + b"".join(string(topic) + bytes([qos]) for qos in wanted)))
+		equal(list(d.codes(SUBACK)), codes)
+	d.leave()
+	d = Device(server, "d", clean=False)
+	for topic, qos in (("a", 1), ("zero", 0)):
+		Device(server).publish(topic, "x", 2)
+		d.expect(topic, "x", qos)
+
+
+@test(config=ONE_CONSUMER, natsd_only=True)
 def a_repeated_subscription_ends_if_its_consumer_is_gone_and_refused(server):
 	d = Device(server, "d", clean=False).subscribe("a", 1)
 	api(server, "CONSUMER.DELETE.$MQTT_msgs." + consumers(server)[0]["name"])
