@@ -35,15 +35,9 @@ mqtt_may_amend(const struct mqtt_session *s)
 	return (s->amendable && s->amendments < s->filters.count);
 }
 
-static void
-on_amended(const struct mqtt_call *call, const struct mqtt_reply *r)
-{
-	if (r->error != NULL)
-		mqtt_session_fail(call->session, "unable to persist session", r->error);
-}
-
 void
-mqtt_amend(struct mqtt_session *s, struct json_out *amendment)
+mqtt_amend(struct mqtt_session *s, struct json_out *amendment,
+    void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
 {
 	char subject[SUBJECT_MAX], number[16];
 	struct str text;
@@ -55,7 +49,7 @@ mqtt_amend(struct mqtt_session *s, struct json_out *amendment)
 	else
 		mqtt_send(s->tenant, &(struct mqtt_request){
 		    .subject = str_of(subject_of(s, number, subject)), .payload = text },
-		    &(struct mqtt_call){ .done = on_amended, .session = s, .unparsed = true });
+		    &(struct mqtt_call){ .done = done, .session = s, .unparsed = true });
 }
 
 void

@@ -20,10 +20,12 @@ enum { RECORD_MEMBERS, RECORD_SUBS, RECORD_CONS, RECORD_OPTIONS };
 void mqtt_amend_prepare(struct mqtt_session *, struct json_out *record);
 bool mqtt_may_amend(const struct mqtt_session *);
 
-/* The session waits for these, and fails with them.
- * mqtt_amend - ends the object of mqtt_object_begin(), and stores it.
- * mqtt_amend_load - merges the stored ones into the record of s->seq, then calls `loaded`. */
-void mqtt_amend(struct mqtt_session *, struct json_out *amendment);
+/* The session waits for these.
+ * mqtt_amend - ends the object of mqtt_object_begin(), and stores it; `done` gets the reply.
+ * mqtt_amend_load - merges the stored ones into the record of s->seq, then calls `loaded`.  The
+ * session fails if that does. */
+void mqtt_amend(struct mqtt_session *, struct json_out *amendment,
+    void (*done)(const struct mqtt_call *, const struct mqtt_reply *));
 void mqtt_amend_load(struct mqtt_session *, struct json_value record,
     void (*loaded)(struct mqtt_session *, const struct mqtt_context *record));
 

@@ -308,17 +308,26 @@ mqtt_record_save(struct mqtt_session *s)
 	s->dirty = false;
 }
 
+static void
+on_amended(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (mqtt_is_refusal(r) && mqtt_has_obsolete(call->session))
+		mqtt_record_save(call->session); /* which can make room, in on_saved() */
+	else if (r->error != NULL)
+		mqtt_session_fail(call->session, "unable to persist session", r->error);
+}
+
 /*
  * Saves the session's deliveries and the filter `f`, which may be NULL.  If possible only that
  * change is stored (amend.h).  A shared subscription needs a full save, since the scan of stored
- * sessions (sweep.c) does not read such changes.  So does a deletion, for the sake of on_saved().
+ * sessions (sweep.c) does not read such changes.
  */
 void
 mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
 {
 	struct json_out *j;
 
-	if (!mqtt_may_amend(s) || (f != NULL && f->shared) || mqtt_has_obsolete(s)) {
+	if (!mqtt_may_amend(s) || (f != NULL && f->shared)) {
 		mqtt_record_save(s);
 		return;
 	}
@@ -328,7 +337,7 @@ mqtt_record_update(struct mqtt_session *s, const struct mqtt_filter *f)
 		write_filter(j, group, f, true);
 		end_group(j);
 	}
-	mqtt_amend(s, j);
+	mqtt_amend(s, j, on_amended);
 	s->dirty = false;
 }
 
