@@ -91,7 +91,7 @@ def flush_across_two_connections(server):
 
 
 FAN = 100  # deliveries of one message: what keeps a worker busy
-TURNS = 10 if LONG else 3
+TURNS = 300 if LONG else 80  # a turn lasts milliseconds, and the PING falls into few of them
 
 
 def sized(line, n):
@@ -111,15 +111,16 @@ def flush_at_a_busy_worker(server):
 		c.send("".join("SUB fan %d\r\n" % i for i in range(FAN // len(busy))))
 		c.silent()
 	front = server.role("front")
-	batch = sized(b"PUB fan 0\r\n\r\n", 32768)
+	batch = sized(b"PUB fan 0\r\n\r\n", 4096)
 	for _ in range(TURNS):
 		os.kill(front, signal.SIGSTOP)
 		becomes(lambda: proc_stat(front)[0], "T", 10, what="natsd-front to stop")
 		for c in busy:
 			c.send(batch)
 		b.send("PI")
-		a.send("PUB to.b 1\r\nx\r\nPING\r\n")
 		os.kill(front, signal.SIGCONT)
+		a.silent()  # gives B's worker time to begin its turn without the message
+		a.send("PUB to.b 1\r\nx\r\nPING\r\n")
 		a.expect("PONG\r\n")
 		b.send("NG\r\n")
 		got = b.until(b"PONG\r\n").replace(b"PING\r\n", b"")
