@@ -240,9 +240,12 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 	if (x->leader != leader) {
 		x->leader = leader;
 		x->verified = x->asked = 0;
-		x->end = node_of(r->cluster, leader)->plain ? 0 : pick_u64(state, "last_seq");
+		x->end = pick_u64(state, "last_seq");
 		x->span = copy_audit_slice_span(pick_u64(state, "messages"), pick_u64(state, "bytes"));
 	}
+	/* A nats-server answers no such request, and may be recognised only after its first reply. */
+	if (node_of(r->cluster, leader)->plain)
+		x->end = 0;
 	x->verified = MAX(x->verified, first - (first > 0));
 	verify_for_discard(r);
 }

@@ -10,6 +10,7 @@ import os
 from harness import Skip, equal, main, need_long, server_binary, test, true
 from harness.cluster import META, Cluster, Session, eventually
 from harness.jetstream import SECOND, becomes, code, dead_letters, has, in_batch, seqs
+from harness.operate import reload
 from harness.scripts.stage import copies_on
 from harness.topology import nats_server
 from harness.workload import Workload
@@ -150,6 +151,25 @@ def a_damaged_copy_is_repaired_from_nats_server():
 		os.truncate(next(victim.data.glob("natsd/streams/*/state")), 0)
 		c.recover()
 		equal(c.agreed_messages(), {1: "the damaged one", 2: "b"})
+
+
+@case
+def a_repair_begins_before_the_leader_is_known_to_be_nats_server():
+	with cluster("ssd") as c:
+		victim = c.servers[2]
+		c.js.stream()
+		c.js.store("s.a", body="a")
+		c.agreed_state()
+		victim.finish()
+		os.truncate(next(victim.data.glob("natsd/streams/*/state")), 0)
+		questions = c.watch("$JSC.DIGEST.>", "SYS")  # only natsd answers them
+		reports = '{ deny: ["$SYS.SERVER.*.STATSZ", "$SYS.REQ.SERVER.PING"] }'
+		victim.configure(victim.text.replace("pool_size: 1", f"pool_size: 1, permissions {{ import: {reports}, export: {reports} }}"))
+		victim.start()
+		questions.next()
+		reload(victim, victim.text)
+		c.recover()
+		equal(c.agreed_messages(), {1: "a"})
 
 
 def a_loss_is_passed_on(c):
