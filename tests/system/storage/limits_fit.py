@@ -75,7 +75,8 @@ class Stream:
 		least, most = (state["bytes"] + overhead * state["messages"] for overhead in MESSAGE_OVERHEADS)
 		needed = self.limit if least > self.limit else most * 17 // 16
 		merge = size(store, "index*/*.run")  # a merge copies these files, and may have ended since
-		return size(store, "index*/*") + merge + size(store, "streams/*/*.blk") - max(0, taken - needed)
+		ids = size(own, "*.ids") if state["first_seq"] == 1 else 0  # only those of removed messages give way
+		return size(store, "index*/*") + merge + ids + size(store, "streams/*/*.blk") - max(0, taken - needed)
 
 
 def refusals(js, frames):
