@@ -2,9 +2,9 @@
 """Several connections on 1, 2 and 8 workers: order, flush, queue groups, limits, pressure."""
 
 import collections
+import itertools
 import os
 import random
-import select
 import selectors
 import signal
 import threading
@@ -432,18 +432,23 @@ def close_while_flooded(server):
 
 @test(workers=(1,), natsd_only=True)
 def messages_to_many_hold_up_nobody(server):
-	"""One read full of messages that each go to thousands is no single turn: others are answered meanwhile.  The
+	"""One read full of messages that each go to thousands is no single turn: two such publishers alternate.  The
 	receivers are their own publisher, who wants no echo, so that all the work is to find that out."""
-	publisher, other = Client(server, dict(QUIET, echo=False)), Client(server, QUIET)
-	publisher.send("".join("SUB a %d\r\n" % i for i in range(2000)))
-	publisher.silent()
-	meanwhile = 0
-	for _ in range(9):
-		publisher.send(b"PUB a 0\r\n\r\n" * 3000 + b"PING\r\n")
-		other.silent()
-		meanwhile += not select.select([publisher.socket], [], [], 0)[0]
-		publisher.expect("PONG\r\n")
-	true(meanwhile > 4, "answered meanwhile %d times of 9" % meanwhile)
+	publishers = {subject: Client(server, dict(QUIET, echo=False)) for subject in "ab"}
+	for subject, publisher in publishers.items():
+		publisher.send("".join("SUB %s %d\r\n" % (subject, i) for i in range(2000)))
+		publisher.silent()
+	observer = Client(server, QUIET)
+	observer.sub("*")
+	observer.silent()
+	front = server.role("front")
+	os.kill(front, signal.SIGSTOP)
+	becomes(lambda: proc_stat(front)[0], "T", 10, what="natsd-front to stop")
+	for subject, publisher in publishers.items():
+		publisher.send("PUB %s 0\r\n\r\n" % subject * 2000)
+	os.kill(front, signal.SIGCONT)
+	runs = [len(list(run)) for _, run in itertools.groupby(m.subject for m in observer.msgs(4000))]
+	true(max(runs[:-1]) < 200, "one publisher kept the other waiting for %d messages" % max(runs[:-1]))
 
 
 @test(workers=WORKERS)

@@ -13,7 +13,7 @@ from harness.web import page
 
 POOL = 3
 SLOT_OF_A = 0
-ROUNDS = 50
+ROUNDS = 200
 CROWD = 1500  # subscriptions; they take a worker two turns, and fit into one TCP segment on loopback
 SLOW_HASH = "$2a$12$abcdefghijklmnopqrstuuvPWI06hgDIy/aLSdSG6kQenhrAvjIee"  # of p
 ACCOUNTS = """accounts {
