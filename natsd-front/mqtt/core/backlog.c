@@ -51,7 +51,7 @@ mqtt_backlog_note_live(const struct mqtt_part *p, const struct mqtt_message *m)
 {
 	struct mqtt_session *s = p->filter->session;
 
-	if ((m->flags & MQTT_RETAIN) != 0 && s->fetch != NULL)
+	if ((m->flags & MQTT_RETAIN) != 0 && s->device != NULL && s->device->deferring)
 		(void)mqtt_set_add(&s->live, fingerprint(p, m));
 }
 

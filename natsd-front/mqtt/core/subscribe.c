@@ -135,7 +135,6 @@ change_begin(struct mqtt_device *d, enum mqtt_type type, uint16_t id, size_t cou
 	*ch = (struct mqtt_change){ .type = type, .id = id, .count = count,
 		.codes = (uint8_t *)&ch->items[count] };
 	d->session->change = ch;
-	d->deferring = type == MQTT_SUBSCRIBE;
 	mqtt_pause(d);
 	return (ch);
 }
@@ -154,7 +153,10 @@ mqtt_change_resume(struct mqtt_session *s)
 bool
 mqtt_change_continue(struct mqtt_session *s)
 {
-	return (change_begin(s->device, MQTT_SUBSCRIBE, 0, 0) != NULL);
+	if (change_begin(s->device, MQTT_SUBSCRIBE, 0, 0) == NULL)
+		return (false);
+	s->device->deferring = true;
+	return (true);
 }
 
 /* ---- filters ---- */
@@ -353,6 +355,8 @@ mqtt_change_apply(struct mqtt_session *s)
 	struct mqtt_change *ch = s->change;
 	bool was_saved = !s->dirty;
 
+	if (s->device != NULL)
+		s->device->deferring = ch->type == MQTT_SUBSCRIBE;
 	for (size_t i = 0; i < ch->count; i++)
 		if (ch->items[i].key != NULL)
 			ch->codes[i] = (uint8_t)(ch->type == MQTT_SUBSCRIBE ? subscribe(s, i) : unsubscribe(s, i));

@@ -153,6 +153,23 @@ def a_refused_higher_qos_keeps_the_subscription(server):
 	d.expect("a", "new", 1)
 
 
+@test(config=config(), workers=(1,), natsd_only=True)
+def a_filter_that_is_lowered_beside_the_first_qos_2_gets_its_retained_message(server):
+	"""The message arrives while the consumer of PUBRELs is created, and is left to a consumer that then goes."""
+	d, publisher = Device(server, "d", clean=False).subscribe("a", 1), Device(server)
+	witness = nats(server)
+	witness.sub("a")
+	witness.flush()
+	js = server.signal_role("js", signal.SIGSTOP)
+	d.send(packet(SUBSCRIBE, u16(1) + string("a") + bytes([0]) + string("b") + bytes([2])))
+	witness.flush()
+	publisher.offer("a", "new", 1, True)
+	witness.msg()
+	os.kill(js, signal.SIGCONT)
+	list(iter(d.read, (SUBACK, u16(1) + bytes([0, 2]))))  # the old subscription may still deliver the message
+	d.expect("a", "new", 0, True)
+
+
 @test(config=ONE_CONSUMER, natsd_only=True)
 def a_filter_occurs_twice_in_a_refused_subscribe(server):
 	Device(server).leave()
