@@ -27,6 +27,7 @@
 #include "natsd-front/mqtt/core/will.h"
 
 #define REVIEW_MS 1000 /* wait after a failure before a session that must expire is loaded again */
+#define WILL_REVIEW_MS 60000 /* the same before a published Will is removed from the stored session */
 #define EVICTIONS_MAX 4
 
 /* Finds or creates the session of a client ID; NULL: no memory.  The lookup is by hash, so the
@@ -180,6 +181,9 @@ step_failed(struct mqtt_session *s)
 		mqtt_will_end(s, false);
 	if (s->due && s->seq != 0 && s->expiry_s != MQTT_NEVER)
 		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, REVIEW_MS));
+	else if (s->will_is_done && !wheel_is_set(&s->timer))
+		/* This keeps the session in memory, the only place that says its Will was published. */
+		wheel_set(b->timers, &s->timer, mono_add_ms(b->now, WILL_REVIEW_MS));
 	end_eviction(s, MQTT_EVICTION_FAILED);
 	mqtt_change_end(s);
 	mqtt_record_clear(s, false);

@@ -261,6 +261,22 @@ def a_delayed_will_goes_out_once_in_a_full_account():
 		equal([m.payload for m in watcher.drain()], ["gone"])
 
 
+@test(server=False, natsd_only=True)
+def a_delayed_will_of_a_lasting_session_is_not_repeated_in_a_full_account():
+	"""A CONNECT begins a scan of the stored sessions, where the Will cannot be removed.  The later Will bounds the wait."""
+	with cluster(None, None, None, rest=SMALL_ACCOUNT) as (a, _, _):
+		first, later = (Device(a, name, v5=True, clean=False, properties=[(SESSION_EXPIRY, 0xFFFFFFFF)],
+		                       will=Message("w", name, properties=[(WILL_DELAY, delay)])) for name, delay in (("first", 1), ("later", 3)))
+		Device(a, "backlog", clean=False).subscribe("t", 1).leave()
+		watcher = Device(a).subscribe("w")
+		fill_account(a)
+		first.link.socket.close()
+		watcher.expect("w", "first")
+		Device(a, "new", code=None).closed()
+		later.link.socket.close()
+		watcher.expect("w", "later")
+
+
 @test(config=config(rest=SMALL_ACCOUNT), natsd_only=True)
 def a_clean_start_frees_a_full_account(server):
 	Device(server, "d", clean=False).subscribe("t", 1).leave()
