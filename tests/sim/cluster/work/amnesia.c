@@ -59,8 +59,9 @@ delivers_last_message(struct client *c, struct stream *s)
 	struct request *pull = api_send(c, s, "CONSUMER.MSG.NEXT", json_of("{'batch':100,'no_wait':true}"));
 	const struct reply *r;
 
-	while (succeeded(r = request_next(pull, SECONDS)))
-		if (str_eq(r->packet->payload, str_of(text_of("%u", published))))
+	/* A former leader that was cut off may answer "no messages" before the deliveries of its successor arrive. */
+	while ((r = request_next(pull, SECONDS)) != NULL)
+		if (succeeded(r) && str_eq(r->packet->payload, str_of(text_of("%u", published))))
 			return (NULL);
 	return ("the consumer does not deliver the last message");
 }
