@@ -570,7 +570,7 @@ def a_nats_server_refuses_the_request():
 	need_long()
 	with Cluster(binaries=[None, None, nats_server()]) as c:
 		ours, _, peer = c.servers
-		js = c.connect(peer)
+		js = c.connect(ours)  # the first reply wins, and a nats-server refuses for each consumer, whoever leads
 		js.stream()
 		js.stream("M", mirror=ORIGIN)
 		js.consumer()
