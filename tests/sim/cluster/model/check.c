@@ -149,6 +149,14 @@ gone_by(struct message *m, int64_t time, const char *why, unsigned number)
 	m->why_gone = text_of("%s%u", why, number);
 }
 
+/* While an eviction waits for an unreadable block, acknowledgements can bring the stream back within its limit. */
+static bool
+may_be_spared(const struct history *h, int64_t due_at, int64_t room_at)
+{
+	return (h->removes_acknowledged && is_troubled(h->scope, 0, BLOCKS_REMOVALS, due_at, due_at) &&
+	    is_troubled(h->scope, 0, BLOCKS_REMOVALS, room_at, room_at));
+}
+
 /* Under any discard policy, m is gone once n later messages are there at the same time.  That is when the one with the
  * highest sequence is stored, unless another may have been removed by then.  They are listed in the order of sending. */
 static void
@@ -170,7 +178,7 @@ apply_limit(struct message *m, uint32_t key, unsigned n)
 			first_removable = MIN(first_removable, MIN(lower->removable_at, key == ANY_KEY ? lower->replaceable_at : NEVER));
 		all_stored = MAX(all_stored, later->stored_by);
 		if (--n == 0) {
-			if (all_stored < first_removable)
+			if (all_stored < first_removable && !may_be_spared(m->history, all_stored, first_removable))
 				gone_by(m, all_stored, "the limit, after m", later->number);
 			return;
 		}

@@ -43,7 +43,7 @@ struct group {
 	unsigned voters;	   /* the members, according to that leader */
 	unsigned holders;	   /* the servers that have the group */
 	unsigned outdated;	   /* those of them that have it from before its deletion */
-	bool is_forced;
+	bool was_deleted, is_forced;
 	struct member members[SERVERS_MAX];
 };
 
@@ -274,7 +274,16 @@ take_deletion(struct group *g, unsigned server)
 	g->outdated &= g->holders;
 	g->members[server].state = (struct member_state){ .term = 0 };
 	if (g->voters != 0 && (g->voters & g->holders) == 0)
-		*g = (struct group){ .next = g->next, .name = g->name, .holders = g->holders, .outdated = g->holders };
+		*g = (struct group){ .next = g->next, .name = g->name, .holders = g->holders, .outdated = g->holders,
+		    .was_deleted = true };
+}
+
+/* A damaged log can end before the record of the deletion.  The server then has the group again, with its old entries. */
+static bool
+is_revived(const struct group *g, const struct sighting *s)
+{
+	return (g->was_deleted && (g->holders >> s->server & 1) == 0 &&
+	    (s->kind == SEEN_COMMITTED || (s->kind == SEEN_STATE && s->state.last.index > 0)));
 }
 
 /* ---- reads ---- */
@@ -306,6 +315,10 @@ consensus_judge(const struct sighting *s)
 {
 	struct group *g = group_named(s->group);
 
+	if (is_revived(g, s)) {
+		g->holders |= 1u << s->server;
+		g->outdated |= 1u << s->server;
+	}
 	if ((g->outdated >> s->server & 1) != 0 && s->kind != SEEN_DELETED)
 		return;
 	switch (s->kind) {

@@ -118,6 +118,7 @@ struct history {
 	unsigned max_messages, max_per_key, max_bytes; /* 0: no limit */
 	enum discard discard;
 	bool may_evict_early; /* any message, during a trouble that CAUSES_EVICTIONS */
+	bool removes_acknowledged;
 	struct message *messages, *last_message;
 	struct removal *removals;
 	struct reading *readings;

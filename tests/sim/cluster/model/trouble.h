@@ -22,8 +22,9 @@ enum harm {
 	TAKES_SPACE = 1 << 6,
 	DAMAGES_DATA = 1 << 7,
 	CAUSES_EVICTIONS = 1 << 8, /* in the streams that may evict early */
+	BLOCKS_REMOVALS = 1 << 9,  /* that need an unreadable block */
 
-	ANY_HARM = (1 << 9) - 1,
+	ANY_HARM = (1 << 10) - 1,
 };
 
 /* Sets of servers have a bit for each, and one for the leadership of the meta group. */

@@ -129,6 +129,8 @@ harms_of(const struct fault_kind *k)
 		harms |= CAUSES_EVICTIONS;
 	if ((k->traits & (DESTROYS_COPY | LOOKS_LIKE_DAMAGE)) != 0 && k->run != remove_peer)
 		harms |= DAMAGES_DATA;
+	if (k->run == fail_reads)
+		harms |= BLOCKS_REMOVALS;
 	return (harms);
 }
 

@@ -157,6 +157,16 @@ note_exceeded_limit(struct message *m, const struct reply *r)
 	return (false);
 }
 
+/* A leader whose peers have shut down refuses without asking them; none of them can store the message. */
+static bool
+has_running_peer(const struct server *via)
+{
+	for (unsigned i = 0; i < cluster.servers; i++)
+		if (&servers[i] != via && servers[i].programs[JS].state == PROGRAM_UP)
+			return (true);
+	return (false);
+}
+
 static void
 take_acknowledgement(struct request *rq, const struct reply *r)
 {
@@ -167,7 +177,8 @@ take_acknowledgement(struct request *rq, const struct reply *r)
 		message_has_seq(m, reply_number(r, "seq"), rq->number);
 	if (!note_exceeded_limit(m, r) && (r->error != ERROR_WRONG_SEQUENCE || !may_be_wrong(m, r)))
 		judge_error(r);
-	if (r->error == ERROR_WRONG_SEQUENCE || (succeeded(r) && reply_member(r, "duplicate") == NULL))
+	if ((r->error == ERROR_WRONG_SEQUENCE && has_running_peer(rq->via)) ||
+	    (succeeded(r) && reply_member(r, "duplicate") == NULL))
 		judge_majority(rq, succeeded(r) ? "an acknowledgement" : "a refusal of its expected sequence");
 	if (!is_refusal(rq, r))
 		return;
