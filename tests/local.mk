@@ -93,7 +93,7 @@ check-kills: kill-programs
 	+$(RUN_BUILT) TESTS="$(KILL_TESTS)"
 # The long forms of these files judge times that only an idle machine keeps, so they run first, one at a time.
 IDLE_TESTS = tests/system/monitor/year.py tests/system/replicated/diagnosis.py tests/system/replicated/scenarios.py \
-	tests/system/supervisor/front_links.py tests/system/supervisor/front_load.py \
+	tests/system/storage/odd_volumes.py tests/system/supervisor/front_links.py tests/system/supervisor/front_load.py \
 	tests/system/supervisor/front_mqtt.py tests/system/supervisor/front_restart.py
 RUN_LONG = NATSD_LONG=1 $(RUN_BUILT) -j1 TESTS="$(filter $(IDLE_TESTS),$1)"; status=$$?; \
 	NATSD_LONG=1 $(RUN_BUILT) TESTS="$(filter-out $(IDLE_TESTS),$1)" && exit $$status
