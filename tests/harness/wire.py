@@ -154,7 +154,7 @@ class Client:
 			data = self.socket.recv(max(READ_BYTES, len(self.buffer)))
 		except socket.timeout:
 			return
-		except ConnectionResetError:
+		except (ConnectionResetError, BrokenPipeError):  # a TLS read can report the failure of a write
 			data = b""
 		if data == b"":
 			self.eof = True
