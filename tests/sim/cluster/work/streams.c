@@ -226,7 +226,8 @@ stream_add(const struct stream *given)
 	s->history = (struct history){ .name = s->name, .max_messages = given->history.max_messages,
 		.max_per_key = given->history.max_per_key, .max_bytes = given->history.max_bytes,
 		.discard = given->history.discard, .may_evict_early = may_evict_early(given),
-		.removes_acknowledged = strcmp(given->retention, "limits") != 0, .scope = allocate(sizeof(struct scope)) };
+		.removes_acknowledged = given->retention != NULL && strcmp(given->retention, "limits") != 0,
+		.scope = allocate(sizeof(struct scope)) };
 	*s->history.scope = (struct scope){ .account = s->account, .servers = cluster.servers == 1 };
 	streams = s;
 	return (s);
