@@ -553,7 +553,8 @@ task_copy(const struct js_stream *s, const struct task *from)
 	struct task *t = must_alloc(sizeof(*t));
 
 	*t = *from;
-	t->queued_at = s->js->now;
+	if (!task_is_sweep(t) || t->queued_at == 0) /* a sweep keeps its place among the waiting requests */
+		t->queued_at = s->js->now;
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
 	return (t);
@@ -670,6 +671,7 @@ tasks_load(struct js_stream *s)
 		 * checkpoints anew, so the stored number has to be replaced. */
 		if (t.kind == TASK_ERASE)
 			t.seq = stream_resume_erasure(s->stored, t.keep);
+		t.queued_at = 1; /* before every request */
 		task_enqueue(s, &t);
 	}
 }

@@ -80,7 +80,7 @@ postpone(struct js_stream *s, const struct task *t)
 {
 	struct task *first = STAILQ_FIRST(&s->background_sweeps.list);
 	struct task rest = { .kind = t->kind, .filter = stream_is_replicated(s) ? FILTER_ALL : t->filter, .seq = t->seq,
-		.keep = t->keep, .is_review = t->is_review };
+		.keep = t->keep, .is_review = t->is_review, .queued_at = t->queued_at };
 
 	if (first == NULL || !task_joins_sweep(STAILQ_NEXT(first, link), &rest)) {
 		struct task *copy = task_copy(s, &rest);

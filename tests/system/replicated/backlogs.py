@@ -5,8 +5,10 @@ The stream holds one unneeded message, many needed ones, and then the rest of th
 when the first message is gone, and makes almost no room before its end.
 """
 
+import signal
+
 from harness import equal
-from harness.cluster import PATIENCE, Shared
+from harness.cluster import PATIENCE, Shared, frozen
 from harness.jetstream import becomes, has, in_batch, settings
 from harness.operate import reload
 from harness.scenario import Scenario, Troupe, single_servers
@@ -178,6 +180,21 @@ def the_sweep_outlives_a_crash(js):
 	keeps_the_needed(js, 1 + MORE)
 
 
+def publishes_that_wait_for_a_restart_wait_for_the_sweep(js):
+	"""They are already there when the stored sweep runs its first slice."""
+	publish_during_the_sweep(js, {"retention": "interest", "max_msgs": ALL})
+	with frozen(js.server, "js") as thaw:
+		inbox = js.listen()
+		for _ in range(MORE):
+			js.post("s.0", reply=inbox.subject)
+		js.flush()
+		js.server.signal_role("js", signal.SIGKILL)
+		thaw()
+	for ack in inbox.take(MORE):
+		js.checked(ack.json)
+	keeps_the_needed(js, 1 + MORE)
+
+
 def publishes_wait_at_the_limit_of_their_account(js):
 	fill(js, {"retention": "interest"})
 	reload(js.server, LIMITED.replace("max_file: 1GB", f"max_file: {js.state()['bytes'] + 1}"))
@@ -187,6 +204,7 @@ def publishes_wait_at_the_limit_of_their_account(js):
 
 
 LIMITED = settings(other="accounts { A { users: [{user: a, pass: a}], jetstream { max_file: 1GB } } }\nno_auth_user: a")
-for single, text in (the_sweep_outlives_a_crash, settings()), (publishes_wait_at_the_limit_of_their_account, LIMITED):
+for single, text in ((the_sweep_outlives_a_crash, settings()), (publishes_that_wait_for_a_restart_wait_for_the_sweep, settings()),
+                     (publishes_wait_at_the_limit_of_their_account, LIMITED)):
 	troupe.add(Scenario(single.__name__, single, text, limits=None, natsd_only=True))
 shared.main()
