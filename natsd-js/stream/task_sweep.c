@@ -68,6 +68,8 @@ task_joins_sweep(struct task *list, const struct task *t)
 		other->seq = MIN(other->seq, t->seq);
 		other->keep = MAX(other->keep, t->keep);
 		other->is_review &= t->is_review;
+		if (t->queued_at != 0) /* a sweep that a disk fault has delayed may be the older one */
+			other->queued_at = MIN(other->queued_at, t->queued_at);
 		return (true);
 	}
 	return (false);
