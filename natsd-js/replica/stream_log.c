@@ -15,6 +15,7 @@
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 /* Most bytes by which a stored message may be larger than its Raft proposal. */
 #define STORED_OVERHEAD 16u
@@ -331,6 +332,7 @@ stream_log_lead(struct replica *r)
 		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
 	buf_free(&state);
 	note_config(r, true);
+	task_lead_sweeps(r->stream);
 	retention_review(r->stream);
 }
 

@@ -105,8 +105,6 @@ struct js_stream {
 	/* Interest or work queue retention may have kept messages that no consumer needs, for
 	 * example while not all consumers were known here.  The stream has to be scanned again. */
 	bool retention_waited;
-	/* A consumer has given up messages while this server could not sweep, so the next scan is no mere review. */
-	bool owes_withdrawal;
 	/* When a consumer of an interest stream gives up its subjects, the messages that only it
 	 * needed are removed.  This is the number of the last Raft proposal for such removals. */
 	uint64_t withdrawal;
@@ -133,6 +131,9 @@ struct js_stream {
 		struct timer timer;
 		uint64_t proposal; /* they wait until the Raft proposal with this number is applied */
 		int64_t awaited_until; /* not 0: they are suspended, and limits wait for them until this monotonic time */
+		/* As the leader, this replica has proposed to remove what a consumer gave up.  The end of its term may
+		 * have dropped those proposals, so it sweeps again in its next term. */
+		bool has_withdrawn;
 	} background_sweeps;
 	/* Bits for the features that the stream's stored state uses, and that an earlier release
 	 * may lack (api/stored_feature.h). */

@@ -213,17 +213,15 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	s->retention_waited |= stream_is_replicated(s) && s->config->retention == RETENTION_INTEREST;
 	if (s->config->retention != RETENTION_INTEREST)
 		return;
-	if (!may_remove(s)) {
-		s->owes_withdrawal = true;
-		return;
-	}
-	if (s->consumers.count == 0)
+	if (s->consumers.count == 0 && may_remove(s))
 		remove_all(s);
 	else if (n == 0)
 		task_sweep(s, FILTER_ALL, from, true);
 	else
 		for (unsigned i = 0; i < n; i++)
 			task_sweep(s, filter_parse(filters[i]), from, true);
+	if (!may_remove(s))
+		return;
 	s->withdrawal = s->log->status(s).proposed;
 	s->withdrawal_until = s->js->now + WITHDRAWAL_NS;
 }
@@ -257,15 +255,13 @@ retention_arrived(struct js_stream *s, struct store_message *m)
 void
 retention_review(struct js_stream *s)
 {
-	bool interest = s->config->retention == RETENTION_INTEREST, waited = s->retention_waited, owes = s->owes_withdrawal;
+	bool interest = s->config->retention == RETENTION_INTEREST, waited = s->retention_waited;
 
 	if (!may_remove(s))
 		return;
-	s->retention_waited = s->owes_withdrawal = false;
+	s->retention_waited = false;
 	if (interest && s->consumers.count == 0)
 		remove_all(s);
-	else if (interest && owes)
-		task_sweep(s, FILTER_ALL, 0, true);
 	else
 		task_sweep_review(s, interest && waited);
 	task_resume_sweeps(s);

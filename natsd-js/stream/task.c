@@ -346,8 +346,10 @@ flush_tasks(struct dirty *d)
 	value->len = 0;
 	features = encode_list(value, &s->blocked_tasks, s->lane->epoch);
 	features |= encode_list(value, &s->tasks, s->lane->epoch);
-	if (!stream_is_replicated(s)) /* each new leader sweeps anyway */
+	if (!stream_is_replicated(s))
 		features |= encode_list(value, &s->background_sweeps.list, s->lane->epoch);
+	else if (task_owes_withdrawal(s)) /* without its progress: the removals so far were only proposed */
+		append_task(value, &(struct task){ .kind = TASK_SWEEP_UNWANTED }, s->lane->epoch);
 	if (js_stream_flush_label(s, features, true) != RESULT_OK || js_stream_flush(s, TASKS_KEY, buf_str(value)) != RESULT_OK)
 		return (WAIT_ROOM);
 	return (js_stream_flush_label(s, STORED_CONSUMER_TASK & ~features, false));
@@ -671,7 +673,7 @@ tasks_load(struct js_stream *s)
 		 * checkpoints anew, so the stored number has to be replaced. */
 		if (t.kind == TASK_ERASE)
 			t.seq = stream_resume_erasure(s->stored, t.keep);
-		t.queued_at = 1; /* before every request */
+		t.queued_at = BEFORE_ALL_REQUESTS;
 		task_enqueue(s, &t);
 	}
 }

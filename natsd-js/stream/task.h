@@ -33,6 +33,7 @@ bool task_covers_message(struct js_stream *, uint64_t seq);
  * task_extend_sweep - true: the newest task is a sweep that ended near `seq`, and now includes it.
  * task_postpone_sweep - a sweep of one message in the background, for a Raft log that has no room.
  * task_resume_sweeps - background sweeps may have waited for the Raft log, or for the right to remove.
+ * task_lead_sweeps - the same when this replica becomes the leader.
  */
 void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
 void task_sweep_review(struct js_stream *, bool unwanted);
@@ -41,6 +42,7 @@ void task_sweep_later(struct js_stream *, uint64_t seq);
 bool task_extend_sweep(struct js_stream *, uint64_t seq);
 void task_postpone_sweep(struct js_stream *, uint64_t seq);
 void task_resume_sweeps(struct js_stream *);
+void task_lead_sweeps(struct js_stream *);
 
 /*
  * A background sweep may be removing the backlog of a deleted consumer.  Until it has made room, a limit

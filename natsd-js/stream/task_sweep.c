@@ -8,6 +8,9 @@
  *
  * Until such a backlog is gone it counts against the stream's limits, which would evict needed messages
  * in its place.  So whatever would reach a limit waits for the sweep (task_sweep_precedes_limits).
+ *
+ * Only the leader removes messages, and its followers do not learn when it has finished.  So every replica
+ * keeps the sweep of a deleted consumer, across restarts too, and runs it once it leads.
  */
 #include "config.h"
 
@@ -23,6 +26,13 @@
 /* Limits wait this long for a suspended sweep.  Each new consumer of a replicated stream suspends it briefly. */
 #define SUSPENSION_NS (4 * NS_PER_S)
 
+/* Whether the sweep removes what a consumer has given up: it was deleted, updated or reset. */
+static bool
+is_withdrawal(const struct task *t)
+{
+	return (t->kind == TASK_SWEEP_UNWANTED && !t->is_review);
+}
+
 /* ---- one slice ---- */
 
 static enum result
@@ -35,8 +45,11 @@ examine(struct js_stream *s, struct task *t, struct err *err)
 		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
 	r = retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
 	    t->kind == TASK_SWEEP_UNWANTED, err);
-	if (is_unfinished(r) && s->log->status(s).proposed > proposed)
+	if (s->log->status(s).proposed <= proposed)
+		return (r);
+	if (is_unfinished(r))
 		s->background_sweeps.proposal = s->log->status(s).proposed;
+	s->background_sweeps.has_withdrawn |= is_withdrawal(t);
 	return (r);
 }
 
@@ -75,7 +88,7 @@ task_joins_sweep(struct task *list, const struct task *t)
 	return (false);
 }
 
-/* The first sweep may have begun, and is joined by none: it would start over and might never end.  A
+/* A leader's first sweep may have begun, and is joined by none: it would start over and might never end.  A
  * replicated stream drops the filter, which keeps the list short however many requests arrive. */
 static void
 postpone(struct js_stream *s, const struct task *t)
@@ -84,12 +97,12 @@ postpone(struct js_stream *s, const struct task *t)
 	struct task rest = { .kind = t->kind, .filter = stream_is_replicated(s) ? FILTER_ALL : t->filter, .seq = t->seq,
 		.keep = t->keep, .is_review = t->is_review, .queued_at = t->queued_at };
 
-	if (first == NULL || !task_joins_sweep(STAILQ_NEXT(first, link), &rest)) {
+	if (first == NULL || !task_joins_sweep(s->log->status(s).leads ? STAILQ_NEXT(first, link) : first, &rest)) {
 		struct task *copy = task_copy(s, &rest);
 
 		STAILQ_INSERT_TAIL(&s->background_sweeps.list, copy, link);
 	}
-	if (!stream_is_replicated(s))
+	if (!stream_is_replicated(s) || is_withdrawal(&rest))
 		task_changed(s, &rest);
 	task_resume_sweeps(s);
 }
@@ -120,7 +133,7 @@ advance_background(struct js_stream *s, struct task *t)
 		return (r);
 	}
 	task_report(s, t, r == RESULT_OK ? NULL : err.text);
-	if (!stream_is_replicated(s))
+	if (!stream_is_replicated(s) || is_withdrawal(t))
 		task_changed(s, t);
 	task_free(t);
 	return (RESULT_AGAIN);
@@ -179,9 +192,30 @@ task_resume_sweeps(struct js_stream *s)
 }
 
 void
+task_lead_sweeps(struct js_stream *s)
+{
+	s->background_sweeps.awaited_until = 0;
+	if (s->background_sweeps.has_withdrawn)
+		postpone(s, &(struct task){ .kind = TASK_SWEEP_UNWANTED, .queued_at = BEFORE_ALL_REQUESTS });
+	s->background_sweeps.has_withdrawn = false;
+	task_resume_sweeps(s);
+}
+
+void
 task_postpone_sweep(struct js_stream *s, uint64_t seq)
 {
 	postpone(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
+}
+
+bool
+task_owes_withdrawal(const struct js_stream *s)
+{
+	const struct task *t;
+
+	STAILQ_FOREACH(t, &s->background_sweeps.list, link)
+		if (is_withdrawal(t))
+			return (true);
+	return (false);
 }
 
 enum result
@@ -191,7 +225,7 @@ task_sweep_precedes_limits(const struct js_stream *s, const struct request *rq)
 	const struct task *t;
 
 	STAILQ_FOREACH(t, &s->background_sweeps.list, link) {
-		if (t->kind != TASK_SWEEP_UNWANTED || t->is_review || (rq != NULL && rq->parked_at != 0 && rq->parked_at < t->queued_at))
+		if (!is_withdrawal(t) || (rq != NULL && rq->parked_at != 0 && rq->parked_at < t->queued_at))
 			continue;
 		if (!s->log->status(s).leads || (until != 0 && s->js->now >= until))
 			break;
@@ -223,10 +257,13 @@ enum result
 task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	uint64_t from = t->seq;
-	enum result r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
+	enum result r;
 
-	if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t))
-		return (r);
+	if (!is_withdrawal(t) || !retention_is_suspended(s)) {
+		r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
+		if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t))
+			return (r);
+	}
 	postpone(s, t);
 	return (RESULT_OK);
 }

@@ -195,6 +195,71 @@ def publishes_that_wait_for_a_restart_wait_for_the_sweep(js):
 	keeps_the_needed(js, 1 + MORE)
 
 
+def publish_until_stored(js):
+	"""One at a time from the moment of a fault on.  The id makes a repetition harmless."""
+	def is_stored(n):
+		ack = js.attempt("s.0", headers={"Nats-Msg-Id": str(n)}, timeout=0.05)
+		return ack is not None and not ack.status and "seq" in ack.json
+
+	for n in range(MORE):
+		becomes(lambda n=n: is_stored(n), True, PATIENCE, every=0.001, what=f"publish {n}")
+
+
+def during_the_sweep(fault):
+	"""The function gets the cluster and the stream's leader, and returns the server to publish on."""
+	def case(c):
+		fill(c.js, {"retention": "interest", "max_msgs": ALL, "num_replicas": 3})
+		leader = c.leader("S")
+		js = c.connect(leader)
+		c.disturb()
+		js.post("$JS.API.CONSUMER.DELETE.S.GONE", reply=js.listen().subject)
+		for node in c.servers:
+			becomes(lambda node=node: node.copy_of("S.GONE"), None, PATIENCE, every=0.001, what=f"the consumer on {node}")
+		js = c.connect(fault(c, leader))
+		publish_until_stored(js)
+		c.recover()
+		keeps_the_needed(js, MORE)
+	case.__name__ = f"publishes_wait_for_the_sweep_after_{fault.__name__}"
+	shared.case(natsd_only=True)(case)
+
+
+@during_the_sweep
+def a_restart_of_all_servers(c, leader):
+	for node in c.servers:
+		node.signal(signal.SIGTERM)
+	for node in c.servers:
+		node.stop()
+	c.start(*c.servers)
+	return leader
+
+
+@during_the_sweep
+def a_crash_of_the_leaders_js(_, leader):
+	leader.kill_role("js")
+	return leader
+
+
+@during_the_sweep
+def a_crash_of_the_leaders_raft(_, leader):
+	leader.kill_role("raft")
+	return leader
+
+
+@during_the_sweep
+def a_step_down(c, leader):
+	js = c.connect(leader)
+	js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", reply=js.listen().subject)
+	return leader
+
+
+@during_the_sweep
+def a_crash_of_the_leader_and_of_the_others_js(c, leader):
+	leader.crash()
+	for node in c.others(leader):
+		node.kill_role("js")
+	return c.others(leader)[0]
+
+
 def publishes_wait_at_the_limit_of_their_account(js):
 	fill(js, {"retention": "interest"})
 	reload(js.server, LIMITED.replace("max_file: 1GB", f"max_file: {js.state()['bytes'] + 1}"))
