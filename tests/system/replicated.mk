@@ -1,6 +1,6 @@
 # JetStream on several servers.
 REPLICATED_TESTS = \
-	tests/system/replicated/backlogs.py \
+	tests/system/replicated/backlog_seeds.py tests/system/replicated/backlogs.py \
 	tests/system/replicated/churn.py \
 	tests/system/replicated/currency.py \
 	tests/system/replicated/departures.py \
