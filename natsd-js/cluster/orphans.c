@@ -7,6 +7,7 @@
 
 #include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/task.h"
 
 /* How often the other servers are asked whether an unassigned stream was deleted or moved, before
  * its local copy is declared an orphan and kept. */
@@ -215,6 +216,7 @@ orphans_release(struct js_stream *s)
 
 	if ((result = js_stream_ready(s, 0)) != RESULT_OK)
 		return (result);
+	task_drop_sweeps(s);
 	while ((c = walk_next(&r->log.released, &s->consumers)) != NULL) {
 		if (c->replica != NULL && (result = replica_release(c->replica)) != RESULT_OK) {
 			name_walk_repeat(r->log.released);

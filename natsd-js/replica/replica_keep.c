@@ -9,6 +9,7 @@
 
 #include "natsd-js/consumer/consumer_labels.h"
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/stream/task.h"
 
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
@@ -18,7 +19,8 @@
 #define STREAM_FIELDS_BYTES (5 * 8)
 #define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX + REVIVALS_MAX * 16)
 
-enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
+enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_OWES_WITHDRAWAL = 8, STATE_REPLAYING = 64,
+	STATE_UNRECONCILED = 128 };
 
 static enum result
 put(const struct replica *r, struct str value)
@@ -74,6 +76,7 @@ flush(struct dirty *d)
 	wr_u32(&out, position.items);
 	wr_u8(&out, (uint8_t)((replica_has_log(r) ? STATE_LOGGED : 0) | (r->logging == LOGGING_PARTIAL ? STATE_UNLOGGED : 0) |
 	    (replica_lacks_start(r) ? STATE_UNSTARTED : 0) | (restarts_unreconciled(r) ? STATE_UNRECONCILED : 0) |
+	    (r->consumer == NULL && replica_has_log(r) && task_owes_withdrawal(r->stream) ? STATE_OWES_WITHDRAWAL : 0) |
 	    (r->consumer == NULL && r->log.replaying ? STATE_REPLAYING : 0)));
 	wr_str16(&out, str_of(r->name));
 	if (r->consumer == NULL) {
@@ -161,6 +164,8 @@ load(void *stream, struct str consumer, struct str value)
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
 	if ((flags & STATE_LOGGED) && r->name[0] != '\0')
 		replica_set_logging(r, (flags & STATE_UNLOGGED) ? LOGGING_PARTIAL : LOGGING_WHOLE);
+	if (c == NULL && s->offline == NULL && (flags & STATE_OWES_WITHDRAWAL) != 0)
+		task_owe_withdrawal(s);
 	/* Damage that swallows removals can swallow an update too, which only a replay of the log restores. */
 	if (c == NULL && s->offline == NULL && replica_has_log(r) && stream_lost_removals(s->stored))
 		r->group.applied = (struct log_position){ .index = 0 };

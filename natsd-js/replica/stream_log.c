@@ -364,12 +364,19 @@ status(const struct js_stream *s)
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
-	return ((struct log_status){ g->proposed, last_stored(r), bytes_in_flight(r), .has_room = has_room, .leads = g->leading,
+	return ((struct log_status){ g->proposed, last_stored(r), bytes_in_flight(r), g->leader_changed_at,
+	    .has_room = has_room, .leads = g->leading,
 	    .delays_expiry = g->leading && !has_room && support_plain_host(asset_of(r)) != 0,
 	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
 	    .owns_entry = group_owns_entry(g) && !fetches, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && !fetches && has_followed_meta(r),
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
+}
+
+static void
+withdrawals_changed(struct js_stream *s)
+{
+	replica_changed(s->replica);
 }
 
 static void
@@ -424,6 +431,7 @@ const struct stream_log_ops replica_stream_log = {
 	.explain_shortage = explain_shortage,
 	.confirm_read = confirm_read,
 	.confirm_refusal = confirm_refusal,
+	.withdrawals_changed = withdrawals_changed,
 	.leader_evicts = copy_audit_leader_evicts,
 	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,

@@ -79,6 +79,7 @@ const struct stream_log_ops journal_stream_log = {
 	.status = status,
 	.confirm_read = do_nothing,
 	.confirm_refusal = do_nothing,
+	.withdrawals_changed = do_nothing,
 	.last_seq = last_seq,
 	.touches = touches,
 	.defers = defers,

@@ -22,6 +22,7 @@ struct log_status {
 	uint64_t proposed, confirmed; /* the numbers of this server's last proposal, and of its last applied one */
 	/* A generous estimate of the bytes that this server's unapplied proposals will store. */
 	uint64_t bytes_in_flight;
+	int64_t leader_changed_at; /* monotonic */
 	bool has_room;		      /* the Raft log can take more proposals to remove messages */
 	/* Expiry must wait: the log has no room for removals, and a follower may be a nats-server,
 	 * which relies on the leader to log each one. */
@@ -82,6 +83,8 @@ struct stream_log_ops {
 	void (*confirm_read)(struct js_stream *);
 	/* confirm_refusal - the same, unless a majority has shut down, so that there can be no newer leader. */
 	void (*confirm_refusal)(struct js_stream *);
+	/* withdrawals_changed - the result of task_owes_withdrawal may have changed. */
+	void (*withdrawals_changed)(struct js_stream *);
 
 	/*
 	 * For a follower whose disk is full (overflow.h).

@@ -346,10 +346,8 @@ flush_tasks(struct dirty *d)
 	value->len = 0;
 	features = encode_list(value, &s->blocked_tasks, s->lane->epoch);
 	features |= encode_list(value, &s->tasks, s->lane->epoch);
-	if (!stream_is_replicated(s))
+	if (!stream_is_replicated(s)) /* see task_owes_withdrawal */
 		features |= encode_list(value, &s->background_sweeps.list, s->lane->epoch);
-	else if (task_owes_withdrawal(s)) /* without its progress: the removals so far were only proposed */
-		append_task(value, &(struct task){ .kind = TASK_SWEEP_UNWANTED }, s->lane->epoch);
 	if (js_stream_flush_label(s, features, true) != RESULT_OK || js_stream_flush(s, TASKS_KEY, buf_str(value)) != RESULT_OK)
 		return (WAIT_ROOM);
 	return (js_stream_flush_label(s, STORED_CONSUMER_TASK & ~features, false));

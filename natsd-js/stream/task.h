@@ -45,6 +45,16 @@ void task_resume_sweeps(struct js_stream *);
 void task_lead_sweeps(struct js_stream *);
 
 /*
+ * A replicated stream's background sweeps are not stored.  Its replica stores and restores one fact about them.
+ * task_owes_withdrawal - a sweep has yet to remove messages that a consumer has given up.
+ * task_owe_withdrawal - queues such a sweep of the whole stream.
+ * task_drop_sweeps - the copy leaves its cluster, and can no longer learn of consumers that it lacks.
+ */
+bool task_owes_withdrawal(const struct js_stream *);
+void task_owe_withdrawal(struct js_stream *);
+void task_drop_sweeps(struct js_stream *);
+
+/*
  * A background sweep may be removing the backlog of a deleted consumer.  Until it has made room, a limit
  * would evict messages that other consumers need, or refuse new ones.
  *

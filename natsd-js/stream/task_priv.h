@@ -70,10 +70,8 @@ bool task_outlasts(const struct js_stream *, const struct task *, const struct e
 /*
  * task_sweep_slice - of a sweep that makes the stream busy.  RESULT_OK also if the rest goes on in the background.
  * task_joins_sweep - true: the task is a sweep, and `list` or a task behind it now covers its messages too.
- * task_owes_withdrawal - a background sweep has yet to remove messages that a consumer has given up.
  */
 enum result task_sweep_slice(struct js_stream *, struct task *, struct err *);
 bool task_joins_sweep(struct task *list, const struct task *);
-bool task_owes_withdrawal(const struct js_stream *);
 
 #endif

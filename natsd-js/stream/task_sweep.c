@@ -10,7 +10,8 @@
  * in its place.  So whatever would reach a limit waits for the sweep (task_sweep_precedes_limits).
  *
  * Only the leader removes messages, and its followers do not learn when it has finished.  So every replica
- * keeps the sweep of a deleted consumer, across restarts too, and runs it once it leads.
+ * keeps the sweep of a deleted consumer, and runs it once it leads.  That sweep is part of the replica's
+ * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.
  */
 #include "config.h"
 
@@ -88,6 +89,17 @@ task_joins_sweep(struct task *list, const struct task *t)
 	return (false);
 }
 
+/* Of a replicated stream's sweeps only the fact is stored that one is a withdrawal.  Their progress would be
+ * unreliable, because it counts removals that are merely proposed. */
+static void
+store_change(struct js_stream *s, const struct task *t)
+{
+	if (!stream_is_replicated(s))
+		task_changed(s, t);
+	if (is_withdrawal(t))
+		s->log->withdrawals_changed(s);
+}
+
 /* A leader's first sweep may have begun, and is joined by none: it would start over and might never end.  A
  * replicated stream drops the filter, which keeps the list short however many requests arrive. */
 static void
@@ -102,8 +114,7 @@ postpone(struct js_stream *s, const struct task *t)
 
 		STAILQ_INSERT_TAIL(&s->background_sweeps.list, copy, link);
 	}
-	if (!stream_is_replicated(s) || is_withdrawal(&rest))
-		task_changed(s, &rest);
+	store_change(s, &rest);
 	task_resume_sweeps(s);
 }
 
@@ -133,8 +144,7 @@ advance_background(struct js_stream *s, struct task *t)
 		return (r);
 	}
 	task_report(s, t, r == RESULT_OK ? NULL : err.text);
-	if (!stream_is_replicated(s) || is_withdrawal(t))
-		task_changed(s, t);
+	store_change(s, t);
 	task_free(t);
 	return (RESULT_AGAIN);
 }
@@ -192,13 +202,32 @@ task_resume_sweeps(struct js_stream *s)
 }
 
 void
+task_owe_withdrawal(struct js_stream *s)
+{
+	postpone(s, &(struct task){ .kind = TASK_SWEEP_UNWANTED, .queued_at = BEFORE_ALL_REQUESTS });
+}
+
+void
 task_lead_sweeps(struct js_stream *s)
 {
 	s->background_sweeps.awaited_until = 0;
 	if (s->background_sweeps.has_withdrawn)
-		postpone(s, &(struct task){ .kind = TASK_SWEEP_UNWANTED, .queued_at = BEFORE_ALL_REQUESTS });
+		task_owe_withdrawal(s);
 	s->background_sweeps.has_withdrawn = false;
 	task_resume_sweeps(s);
+}
+
+void
+task_drop_sweeps(struct js_stream *s)
+{
+	struct task *t;
+
+	while ((t = STAILQ_FIRST(&s->background_sweeps.list)) != NULL) {
+		STAILQ_REMOVE_HEAD(&s->background_sweeps.list, link);
+		store_change(s, t);
+		task_free(t);
+	}
+	s->background_sweeps.has_withdrawn = false;
 }
 
 void

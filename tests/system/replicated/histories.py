@@ -39,8 +39,8 @@ def begin(c):
 	c.agreed_state("S.C")
 
 
-def adopt(c, node):
-	eventually(lambda: "error" not in c.js.try_stream(num_replicas=1, placement={"tags": [node.name]}), "the adoption")
+def adopt(c, node, **config):
+	eventually(lambda: "error" not in c.js.try_stream(num_replicas=1, placement={"tags": [node.name]}, **config), "the adoption")
 
 
 def delete_orphan(c, node):
@@ -122,8 +122,8 @@ def a_fork_is_found_after_the_leader_has_removed_and_compacted_all_of_it():
 		equal(newest.copy_of()["messages"], 4)
 
 
-def rejoin_after_running_alone(c, work):
-	node = c.servers[2]
+def rejoin_after_running_alone(c, work, node=None):
+	node = node or c.servers[2]
 	node.finish()
 	node.configure(ACCOUNTS + "jetstream { store_dir: data }")
 	node.start()
@@ -134,6 +134,41 @@ def rejoin_after_running_alone(c, work):
 	node.configure(node.text)
 	c.start(node)
 	return node
+
+
+def leave_a_sweep_to_the_followers(c):
+	"""Returns a follower.  Only a consumer that a restart forgets needs the stream's three messages."""
+	c.js.stream(retention="interest")
+	c.js.consumer("GONE")
+	c.js.consumer(mem_storage=True)
+	c.js.api("CONSUMER.DELETE.S.GONE")
+	c.js.fill(3)
+	c.agreed_state()
+	return c.hosts()[1]
+
+
+def keeps_its_messages(js):
+	equal(js.api("STREAM.PURGE.S", {"keep": 3})["purged"], 0)  # It waits for sweeps.
+	equal(js.state()["messages"], 3)
+
+
+@case
+def a_member_that_runs_alone_leaves_out_the_clusters_sweep():
+	with Cluster() as c:
+		rejoin_after_running_alone(c, keeps_its_messages, leave_a_sweep_to_the_followers(c))
+
+
+@case
+def an_adopted_replica_leaves_out_the_clusters_sweep():
+	with Cluster() as c:
+		follower = leave_a_sweep_to_the_followers(c)
+		stop_all(c)
+		for node in c.servers:
+			shutil.rmtree(node.data / "natsd-raft")
+		c.start(*c.servers)
+		follower.wait_log("Detected orphaned stream", timeout=PATIENCE)
+		adopt(c, follower, retention="interest")
+		keeps_its_messages(c.js)
 
 
 @case
