@@ -446,14 +446,15 @@ apply(struct group *g, const struct log_item *item)
 	return (apply_item(g, item));
 }
 
-/* While its log is replayed, a consumer releases no message.  One that has neither delivered nor been reset has none to release. */
+/* While its log is replayed, a consumer releases no message.  One that has neither delivered nor been reset has none to release,
+ * but a sweep may have taken it for needing messages. */
 static void
 end_replay(struct replica *r)
 {
 	struct ledger *l = &r->ledger;
 
 	l->replaying = false;
-	if (l->progress.delivered.number > 0 || l->may_be_reset)
+	if (l->progress.delivered.number > 0 || l->may_be_reset || r->stream->retention_waited)
 		retention_review(r->stream);
 	l->may_be_reset = false;
 }

@@ -5,7 +5,7 @@
 #include "natsd-js/stream/task.h"
 
 #define SWEEP_SLICE 4096u /* messages */
-#define START_NS (4 * NS_PER_S) /* for which a sweep waits to learn where a new consumer starts */
+#define START_NS (4 * NS_PER_S) /* for which a sweep waits to learn what a consumer needs */
 #define WITHDRAWAL_NS NS_PER_S /* for which a reply waits for the later slices of a sweep */
 
 bool
@@ -71,7 +71,7 @@ committed_by(struct js_consumer *c)
 {
 	struct consumer_log_status log = c->log->status(c);
 
-	c->stream->retention_waited |= log.provisional;
+	c->stream->retention_waited |= log.provisional || log.replaying;
 	return (log);
 }
 
@@ -327,14 +327,18 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 	return (p->needed_by != NULL ? RESULT_OK : RESULT_NONE);
 }
 
-/* Until its start is committed, a new consumer seems to need every message that it matches. */
+/* A consumer seems to need every message that it matches until its start is committed, and after a restart
+ * until its log is replayed. */
 static bool
 is_starting(struct js_consumer *c)
 {
+	struct js_stream *s = c->stream;
+	struct consumer_log_status log = c->log->status(c);
 	int64_t wall = c->js->wall;
 
-	return (stream_is_replicated(c->stream) && c->log->status(c).provisional && c->created_wall > wall - START_NS &&
-	    c->created_wall < wall + START_NS);
+	return (stream_is_replicated(s) &&
+	    ((log.provisional && c->created_wall > wall - START_NS && c->created_wall < wall + START_NS) ||
+	    (log.replaying && c->js->now < s->log->status(s).leader_changed_at + START_NS)));
 }
 
 static enum result

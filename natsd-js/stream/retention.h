@@ -50,7 +50,7 @@ struct sweep_progress { /* zeroed at first, but for the search */
 
 /* retention_sweep - one slice of a task: removes what the search finds from *seq up to `below` and is
  * not needed.  unwanted: also what no consumer's filter matches.  Unfinished, it goes on at *seq.
- * WAIT_PEER: the Raft log has no room, or has yet to commit where a new consumer starts. */
+ * WAIT_PEER: the Raft log has no room, or a consumer's progress is not known yet. */
 enum result retention_sweep(struct js_stream *, struct sweep_progress *, uint64_t *seq, uint64_t below,
     bool unwanted, struct err *);
 

@@ -75,6 +75,7 @@ class History:
 		self.leavers = {f"L{n}": (self.rng.choice(["s.>", "s.*"]) if n else "s.>", self.rng.choice(["delete", "refilter"]))
 		                for n in range(self.rng.randint(1, 3))}
 		self.faults = self.draw_faults()
+		self.unfiltered = self.rng.choice([0, 10])  # of the idle consumers
 		self.config = {"retention": "interest", "num_replicas": self.replicas, "storage": self.storage, "discard": self.discard}
 		self.last_seq, self.bulk, self.jobs = 0, range(0), []  # the last two are the needed sequences
 		self.suspended_from, self.late = 0, 0
@@ -116,7 +117,7 @@ class History:
 		finished = self.rng.sample(js.fetch(JOBS, "WORKER")[1:], self.rng.randrange(JOBS // 2, JOBS))
 		js.pipeline([(f"$JS.API.CONSUMER.CREATE.S.IDLE{n}", json.dumps({"stream_name": "S", "config": {
 			"durable_name": f"IDLE{n}", "ack_policy": "explicit", "deliver_policy": "new",
-			"filter_subjects": ["s.0.*", "s.1.*"]}}).encode()) for n in range(IDLE_CONSUMERS)])
+			"filter_subjects": ["s.0.*", "s.1.*"] if n >= self.unfiltered else []}}).encode()) for n in range(IDLE_CONSUMERS)])
 		for m in finished:
 			js.post(m.reply)
 			self.jobs.remove(m.seq)

@@ -30,7 +30,7 @@ def everywhere(function):
 		shared.case(natsd_only=True)(in_cluster)
 
 
-def fill(js, config):
+def fill(js, config, idle_filters=("s.0", "s.1")):
 	"""The idle consumers make the sweep slow: it asks them about each message."""
 	js.stream(**config)
 	js.consumer("GONE")
@@ -42,7 +42,7 @@ def fill(js, config):
 		js.store("s.0", "s.1")
 	js.store(*["s.last"] * UNNEEDED)
 	for n in range(100):
-		js.consumer(f"C{n}", deliver_policy="new", filter_subjects=["s.0", "s.1"])
+		js.consumer(f"C{n}", deliver_policy="new", filter_subjects=list(idle_filters))
 
 
 def begin_sweep(js):
@@ -205,10 +205,10 @@ def publish_until_stored(js):
 		becomes(lambda n=n: is_stored(n), True, PATIENCE, every=0.001, what=f"publish {n}")
 
 
-def during_the_sweep(fault):
+def during_the_sweep(fault, suffix="", **options):
 	"""The function gets the cluster and the stream's leader, and returns the server to publish on."""
 	def case(c):
-		fill(c.js, {"retention": "interest", "max_msgs": ALL, "num_replicas": 3})
+		fill(c.js, {"retention": "interest", "max_msgs": ALL, "num_replicas": 3}, **options)
 		leader = c.leader("S")
 		js = c.connect(leader)
 		c.disturb()
@@ -219,8 +219,9 @@ def during_the_sweep(fault):
 		publish_until_stored(js)
 		c.recover()
 		keeps_the_needed(js, MORE)
-	case.__name__ = f"publishes_wait_for_the_sweep_after_{fault.__name__}"
+	case.__name__ = f"publishes_wait_for_the_sweep_after_{fault.__name__}{suffix}"
 	shared.case(natsd_only=True)(case)
+	return fault
 
 
 @during_the_sweep
@@ -231,6 +232,10 @@ def a_restart_of_all_servers(c, leader):
 		node.stop()
 	c.start(*c.servers)
 	return leader
+
+
+# While such a consumer replays its log, it seems to need the rest of the stream.
+during_the_sweep(a_restart_of_all_servers, "_with_unfiltered_consumers", idle_filters=())
 
 
 @during_the_sweep
