@@ -447,14 +447,15 @@ apply(struct group *g, const struct log_item *item)
 }
 
 /* While its log is replayed, a consumer releases no message.  One that has neither delivered nor been reset has none to release,
- * but a sweep may have taken it for needing messages. */
+ * but the sweep of an interest stream may have taken it for needing messages. */
 static void
 end_replay(struct replica *r)
 {
 	struct ledger *l = &r->ledger;
 
 	l->replaying = false;
-	if (l->progress.delivered.number > 0 || l->may_be_reset || r->stream->retention_waited)
+	if (l->progress.delivered.number > 0 || l->may_be_reset ||
+	    (r->stream->retention_waited && r->stream->config->retention == RETENTION_INTEREST))
 		retention_review(r->stream);
 	l->may_be_reset = false;
 }
