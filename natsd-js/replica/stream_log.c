@@ -370,6 +370,7 @@ status(const struct js_stream *s)
 	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
 	    .owns_entry = group_owns_entry(g) && !fetches, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && !fetches && has_followed_meta(r),
+	    .sweeps_alone = !note_orders_config(r) && !g->leading && !fetches && has_followed_meta(r) && !r->log.lacks_consumers,
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
 }
 

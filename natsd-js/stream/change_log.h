@@ -38,6 +38,9 @@ struct log_status {
 	/* The stream may expire messages by its own clock; otherwise only when an entry of its Raft
 	 * log says so. */
 	bool expires_alone;
+	/* This follower has all consumers, and its leader does not log the removal of a deleted consumer's
+	 * messages: a nats-server expects each replica to remove them by itself. */
+	bool sweeps_alone;
 };
 
 /* log_is_in_flight - whether this server's proposal `number` has yet to be applied.  A number above
