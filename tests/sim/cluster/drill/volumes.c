@@ -292,6 +292,7 @@ unload_with_failing_journal(bool returns_early)
 	expect_none(ack = send_as(drill.user, delivery->packet->reply.p, "", "+ACK"), 100 * MS);
 	fail_on(0, FAIL_WRITES | FAIL_SYNCS);
 	await_report(servers, QUERY_HEALTH, "journal~segment");
+	await_report(servers, QUERY_ACCOUNTS | QUERY_STREAMS | QUERY_CONSUMERS, "'num_ack_pending':0,"); /* it is applied in memory */
 	reload_with_jetstream(false);
 	expect_none(ack, STALE_NS);
 	if (returns_early) {
