@@ -370,7 +370,6 @@ status(const struct js_stream *s)
 	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
 	    .owns_entry = group_owns_entry(g) && !fetches, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && !fetches && has_followed_meta(r),
-	    .sweeps_alone = !note_orders_config(r) && !g->leading && !fetches && has_followed_meta(r) && !r->log.lacks_consumers,
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
 }
 
@@ -378,6 +377,16 @@ static void
 withdrawals_changed(struct js_stream *s)
 {
 	replica_changed(s->replica);
+}
+
+static bool
+sweeps_alone(const struct js_stream *s)
+{
+	const struct replica *r = s->replica;
+	const struct asset *a = asset_of(r);
+
+	return (!r->group.leading && !sync_is_fetching(r->log.stage) && r->cluster->current && !r->log.lacks_consumers &&
+	    a != NULL && support_plain_host(a) != 0);
 }
 
 static void
@@ -433,6 +442,7 @@ const struct stream_log_ops replica_stream_log = {
 	.confirm_read = confirm_read,
 	.confirm_refusal = confirm_refusal,
 	.withdrawals_changed = withdrawals_changed,
+	.sweeps_alone = sweeps_alone,
 	.leader_evicts = copy_audit_leader_evicts,
 	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,

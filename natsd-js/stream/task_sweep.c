@@ -278,7 +278,7 @@ task_sweep_delays_update(const struct js_stream *s, const struct stream_config *
 	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject)));
 }
 
-/* ---- under a leader that is a nats-server ---- */
+/* ---- beside a replica on a nats-server ---- */
 
 /* Whether stream_enforce may have messages to remove. */
 static bool
@@ -296,12 +296,12 @@ may_exceed_limits(const struct js_stream *s, const struct str *subject)
 	if (l->max_per_subject == 0 || subject == NULL)
 		return (l->max_per_subject > 0);
 	search = must_have(stream_filter_new(s->stored, FILTERS_OF(filter_only(*subject))));
-	r = stream_filtered(search, 0, &found, &err);
+	r = STORE_TRY(stream_filtered(search, 0, &found, &err));
 	stream_filter_free(search);
 	return (r != RESULT_OK || found.messages > l->max_per_subject);
 }
 
-/* The leader has made room that this copy lacks.  A follower may be late to learn of a new consumer, so it
+/* The leader may have made room that this copy lacks.  A follower may be late to learn of a new consumer, so it
  * sweeps only when a limit would otherwise remove messages whether or not they are needed. */
 enum result
 task_sweep_alone(struct js_stream *s, const struct str *subject, struct err *err)
@@ -312,7 +312,8 @@ task_sweep_alone(struct js_stream *s, const struct str *subject, struct err *err
 
 	if (t == NULL)
 		return (RESULT_OK);
-	if (s->config->retention != RETENTION_INTEREST || !s->log->status(s).sweeps_alone || !may_exceed_limits(s, subject)) {
+	if (s->config->retention != RETENTION_INTEREST || !stream_is_replicated(s) || !s->log->sweeps_alone(s) ||
+	    !may_exceed_limits(s, subject)) {
 		retention_end_inquiry(&t->sweep);
 		return (RESULT_OK);
 	}
@@ -322,8 +323,8 @@ task_sweep_alone(struct js_stream *s, const struct str *subject, struct err *err
 	t->sweep.is_alone = false;
 	if (!is_amid_inquiry(t, from, r))
 		retention_end_inquiry(&t->sweep);
-	if (r != RESULT_OK)
-		return (r);
+	if (r != RESULT_OK) /* a new consumer cannot start while the stream is busy, so the limit does not wait for it */
+		return (r == WAIT_PEER ? RESULT_OK : r);
 	STAILQ_REMOVE(&s->background_sweeps.list, t, task, link);
 	store_change(s, t);
 	task_free(t);

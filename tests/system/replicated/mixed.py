@@ -166,6 +166,29 @@ def a_follower_of_nats_server_evicts_a_deleted_consumers_backlog_first():
 			evicts_the_backlog_first(c, name, limit, count)
 
 
+def delete_a_backlog(c, **config):
+	"""Under nats-server.  Of 200 messages the older 100 are needed."""
+	c.js.stream(retention="interest", **config)
+	c.elect(c.servers[0], META, "S")
+	for name in "C", "GONE":
+		c.js.consumer(name, filter_subject=f"s.{name}")
+		c.agreed_state(f"S.{name}")
+		c.js.fill(100, f"s.{name}")
+	c.agreed_state()
+	c.js.api("CONSUMER.DELETE.S.GONE")
+	for node in c.servers:
+		becomes(lambda node=node: node.copy_of("S.GONE"), None)
+
+
+@case
+def a_lower_limit_under_nats_server_evicts_the_backlog_first():
+	with cluster("sdd") as c:
+		delete_a_backlog(c)
+		c.js.reaches("S", 100)
+		c.js.stream(verb="UPDATE", retention="interest", max_msgs=110)
+		has(c.agreed_state(), messages=100, first_seq=1)
+
+
 @case
 def a_damaged_copy_is_repaired_from_nats_server():
 	with cluster("ssd") as c:
