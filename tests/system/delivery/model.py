@@ -105,7 +105,9 @@ class Model:
 
 	def receive_other(self, party, subject):
 		"""A message without a number: a mark of the test, or the servers' own traffic."""
-		if "$MQTT." in subject and not party.site.foreign:
+		renamed_by_nats_server = (party.account == "B" and not subject.startswith("$MQTT.")
+		                          and any(site.foreign and site.zone == HUBS for site in self.plan.sites))
+		if "$MQTT." in subject and not party.site.foreign and not renamed_by_nats_server:
 			self.faults.append(f"{party} got the state of MQTT on {subject}")
 
 	def disorder(self):
