@@ -379,16 +379,6 @@ withdrawals_changed(struct js_stream *s)
 	replica_changed(s->replica);
 }
 
-static bool
-sweeps_alone(const struct js_stream *s)
-{
-	const struct replica *r = s->replica;
-	const struct asset *a = asset_of(r);
-
-	return (!r->group.leading && !sync_is_fetching(r->log.stage) && r->cluster->current && !r->log.lacks_consumers &&
-	    a != NULL && support_plain_host(a) != 0);
-}
-
 static void
 explain_shortage(const struct js_stream *s, struct err *why)
 {
@@ -442,7 +432,6 @@ const struct stream_log_ops replica_stream_log = {
 	.confirm_read = confirm_read,
 	.confirm_refusal = confirm_refusal,
 	.withdrawals_changed = withdrawals_changed,
-	.sweeps_alone = sweeps_alone,
 	.leader_evicts = copy_audit_leader_evicts,
 	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,

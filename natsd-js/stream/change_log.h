@@ -85,10 +85,6 @@ struct stream_log_ops {
 	void (*confirm_refusal)(struct js_stream *);
 	/* withdrawals_changed - the result of task_owes_withdrawal may have changed. */
 	void (*withdrawals_changed)(struct js_stream *);
-	/* sweeps_alone - for a replicated stream: whether this is a follower that has all consumers, and cannot
-	 * rely on the log for the removal of a deleted consumer's messages.  A nats-server logs none when it
-	 * leads, and a natsd that takes over from it may have removed them already. */
-	bool (*sweeps_alone)(const struct js_stream *);
 
 	/*
 	 * For a follower whose disk is full (overflow.h).

@@ -350,9 +350,7 @@ sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m
 		return (r == RESULT_OK && unwanted && is_starting(p->needed_by) ? WAIT_PEER : r);
 	if (!unwanted && !was_consumed(s, m))
 		return (RESULT_OK);
-	if (stream_is_replicated(s) && !p->is_alone)
-		return (retention_remove(s, m->seq));
-	return (STORE_TRY(stream_remove(s->stored, m->seq, err)));
+	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
 }
 
 /* A consumer without a filter needs all messages from its next one on. */
@@ -372,7 +370,7 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 	uint64_t proposed = s->log->status(s).proposed;
 	struct store_message m;
 
-	if (*seq < end && !p->is_alone && !s->log->status(s).has_room)
+	if (*seq < end && !s->log->status(s).has_room)
 		return (WAIT_PEER);
 	p->needed_by = NULL;
 	for (unsigned n = 0; r == RESULT_OK && *seq < end; n++) {
@@ -400,7 +398,7 @@ retention_sweep(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, ui
 {
 	enum result r;
 
-	if (!p->is_alone && !may_remove(s))
+	if (!may_remove(s))
 		return (RESULT_OK);
 	if (unwanted || below != UINT64_MAX)
 		return (sweep_below(s, p, seq, below, unwanted, err));

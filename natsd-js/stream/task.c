@@ -122,10 +122,8 @@ task_purge_ahead(struct js_stream *s, struct filter filter, uint64_t below)
 enum result
 task_limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
 {
-	enum result r = task_sweep_alone(s, subject, err);
+	enum result r;
 
-	if (r != RESULT_OK)
-		return (r);
 	if (subject == NULL)
 		stream_tell_cost(s->stored, s->consumers.count);
 	r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));

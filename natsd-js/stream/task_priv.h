@@ -70,11 +70,8 @@ bool task_outlasts(const struct js_stream *, const struct task *, const struct e
 /*
  * task_sweep_slice - of a sweep that makes the stream busy.  RESULT_OK also if the rest goes on in the background.
  * task_joins_sweep - true: the task is a sweep, and `list` or a task behind it now covers its messages too.
- * task_sweep_alone - called before the limits are enforced, on one subject or with NULL on all.  Unless it returns
- *	RESULT_OK, it has run a slice of a follower's sweep instead, and must be called again.
  */
 enum result task_sweep_slice(struct js_stream *, struct task *, struct err *);
 bool task_joins_sweep(struct task *list, const struct task *);
-enum result task_sweep_alone(struct js_stream *, const struct str *subject, struct err *);
 
 #endif

@@ -236,20 +236,15 @@ task_postpone_sweep(struct js_stream *s, uint64_t seq)
 	postpone(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
 }
 
-static struct task *
-first_withdrawal(const struct js_stream *s)
-{
-	struct task *t = STAILQ_FIRST(&s->background_sweeps.list);
-
-	while (t != NULL && !is_withdrawal(t))
-		t = STAILQ_NEXT(t, link);
-	return (t);
-}
-
 bool
 task_owes_withdrawal(const struct js_stream *s)
 {
-	return (first_withdrawal(s) != NULL);
+	const struct task *t;
+
+	STAILQ_FOREACH(t, &s->background_sweeps.list, link)
+		if (is_withdrawal(t))
+			return (true);
+	return (false);
 }
 
 enum result
@@ -276,59 +271,6 @@ task_sweep_delays_update(const struct js_stream *s, const struct stream_config *
 	    (c->max_msgs > 0 && stream_messages(s->stored) > (uint64_t)c->max_msgs) ||
 	    (c->max_bytes > 0 && stream_bytes(s->stored) > (uint64_t)c->max_bytes) ||
 	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject)));
-}
-
-/* ---- beside a replica on a nats-server ---- */
-
-/* Whether stream_enforce may have messages to remove. */
-static bool
-may_exceed_limits(const struct js_stream *s, const struct str *subject)
-{
-	const struct stream_limits *l = &s->limits;
-	struct filter_state found = { .messages = 0 };
-	struct stream_filter *search;
-	struct err err;
-	enum result r;
-
-	if (!l->discard_new && ((l->max_msgs > 0 && stream_messages(s->stored) > l->max_msgs) ||
-	    (l->max_bytes > 0 && stream_bytes(s->stored) > l->max_bytes)))
-		return (true);
-	if (l->max_per_subject == 0 || subject == NULL)
-		return (l->max_per_subject > 0);
-	search = must_have(stream_filter_new(s->stored, FILTERS_OF(filter_only(*subject))));
-	r = STORE_TRY(stream_filtered(search, 0, &found, &err));
-	stream_filter_free(search);
-	return (r != RESULT_OK || found.messages > l->max_per_subject);
-}
-
-/* The leader may have made room that this copy lacks.  A follower may be late to learn of a new consumer, so it
- * sweeps only when a limit would otherwise remove messages whether or not they are needed. */
-enum result
-task_sweep_alone(struct js_stream *s, const struct str *subject, struct err *err)
-{
-	struct task *t = first_withdrawal(s);
-	uint64_t from;
-	enum result r;
-
-	if (t == NULL)
-		return (RESULT_OK);
-	if (s->config->retention != RETENTION_INTEREST || !stream_is_replicated(s) || !s->log->sweeps_alone(s) ||
-	    !may_exceed_limits(s, subject)) {
-		retention_end_inquiry(&t->sweep);
-		return (RESULT_OK);
-	}
-	from = t->seq;
-	t->sweep.is_alone = true;
-	r = examine(s, t, err);
-	t->sweep.is_alone = false;
-	if (!is_amid_inquiry(t, from, r))
-		retention_end_inquiry(&t->sweep);
-	if (r != RESULT_OK) /* a new consumer cannot start while the stream is busy, so the limit does not wait for it */
-		return (r == WAIT_PEER ? RESULT_OK : r);
-	STAILQ_REMOVE(&s->background_sweeps.list, t, task, link);
-	store_change(s, t);
-	task_free(t);
-	return (RESULT_AGAIN);
 }
 
 /* ---- the queue of tasks ---- */

@@ -134,61 +134,6 @@ def a_deletion_that_nats_server_refused_stays_refused_in_a_replay():
 		equal(list(c.js.messages()), [1, 2, 3, 4, 5])
 
 
-def evicts_the_backlog_first(c, name, limit, count):
-	"""The stream is full, and its older half is needed.  The leader removes the other half without a log entry."""
-	leader, *followers = c.servers
-	js, config = c.js, {"retention": "interest", "subjects": [f"{name}.>"]}
-	js.stream(name, **config)
-	c.elect(leader, name)
-	for consumer in "GONE", "C":
-		js.consumer(consumer, name, ack_wait=3600 * SECOND, max_ack_pending=-1)
-	js.fill(2 * count, f"{name}.a")
-	for m in js.fetch(2 * count, "C", name)[count:]:
-		js.post(m.reply)
-	for node in c.servers:
-		becomes(lambda node=node: node.copy_of(f"{name}.C")["pending"], count)
-	reached = {"max_msgs": 2 * count, "max_bytes": js.state(name)["bytes"], "max_msgs_per_subject": 2 * count}
-	js.stream(name, "UPDATE", **config, **{limit: reached[limit]})
-	js.api(f"CONSUMER.DELETE.{name}.GONE")
-	for node in followers:
-		becomes(lambda node=node: node.copy_of(f"{name}.GONE"), None)
-	js.reaches(name, count)
-	js.store(*[f"{name}.a"] * 5)
-	for node in followers:
-		c.elect(node, name)
-		becomes(lambda: list(js.messages(name)), [*range(1, count + 1), *range(2 * count + 1, 2 * count + 6)])
-
-
-@case
-def a_follower_of_nats_server_evicts_a_deleted_consumers_backlog_first():
-	with cluster("sdd") as c:
-		for name, limit, count in ("A", "max_msgs", 5000), ("B", "max_bytes", 20), ("C", "max_msgs_per_subject", 20):
-			evicts_the_backlog_first(c, name, limit, count)
-
-
-def delete_a_backlog(c, **config):
-	"""Under nats-server.  Of 200 messages the older 100 are needed."""
-	c.js.stream(retention="interest", **config)
-	c.elect(c.servers[0], META, "S")
-	for name in "C", "GONE":
-		c.js.consumer(name, filter_subject=f"s.{name}")
-		c.agreed_state(f"S.{name}")
-		c.js.fill(100, f"s.{name}")
-	c.agreed_state()
-	c.js.api("CONSUMER.DELETE.S.GONE")
-	for node in c.servers:
-		becomes(lambda node=node: node.copy_of("S.GONE"), None)
-
-
-@case
-def a_lower_limit_under_nats_server_evicts_the_backlog_first():
-	with cluster("sdd") as c:
-		delete_a_backlog(c)
-		c.js.reaches("S", 100)
-		c.js.stream(verb="UPDATE", retention="interest", max_msgs=110)
-		has(c.agreed_state(), messages=100, first_seq=1)
-
-
 @case
 def a_damaged_copy_is_repaired_from_nats_server():
 	with cluster("ssd") as c:
