@@ -313,6 +313,8 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		return (replica_reject(r, op));
 	if ((result = may_remove_now(s, &done.p, &asked)) != RESULT_OK)
 		return (result);
+	if (op == OP_PURGE && removes && done.p.purge.what.keep > 0 && task_sweep_precedes_purge(s))
+		return (WAIT_STREAM);
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");

@@ -379,6 +379,31 @@ withdrawals_changed(struct js_stream *s)
 	replica_changed(s->replica);
 }
 
+/* A leader that logs no configuration is a nats-server, even if it has not described itself to this server yet. */
+static bool
+may_miss_removals(const struct js_stream *s)
+{
+	const struct replica *r = s->replica;
+	const struct asset *a = asset_of(r);
+
+	return (!r->group.leading && (r->log.noted_term == 0 || (a != NULL && support_plain_host(a) != 0)));
+}
+
+static bool
+knows_consumers(const struct js_stream *s)
+{
+	const struct replica *r = s->replica;
+
+	return (r->cluster->current && !sync_is_fetching(r->log.stage) && !retention_lacks_consumers(s) &&
+	    consumer_sets_last_index(r) != 0);
+}
+
+static bool
+is_current(const struct js_stream *s)
+{
+	return (group_is_current(&s->replica->group) && knows_consumers(s));
+}
+
 static void
 explain_shortage(const struct js_stream *s, struct err *why)
 {
@@ -432,6 +457,9 @@ const struct stream_log_ops replica_stream_log = {
 	.confirm_read = confirm_read,
 	.confirm_refusal = confirm_refusal,
 	.withdrawals_changed = withdrawals_changed,
+	.may_miss_removals = may_miss_removals,
+	.knows_consumers = knows_consumers,
+	.is_current = is_current,
 	.leader_evicts = copy_audit_leader_evicts,
 	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,

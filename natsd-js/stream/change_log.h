@@ -87,6 +87,20 @@ struct stream_log_ops {
 	void (*withdrawals_changed)(struct js_stream *);
 
 	/*
+	 * Only for a stream with a Raft log (task_overrun.c).
+	 *
+	 * may_miss_removals - this is a follower, and the log may lack the removal of a deleted consumer's messages.
+	 * A nats-server logs none, and a natsd that takes over from it may no longer have those messages.
+	 *
+	 * knows_consumers - this copy has exactly the consumers that the cluster assigns, and is not being fetched.
+	 *
+	 * is_current - it knows them, and has also caught up with the stream's log.
+	 */
+	bool (*may_miss_removals)(const struct js_stream *);
+	bool (*knows_consumers)(const struct js_stream *);
+	bool (*is_current)(const struct js_stream *);
+
+	/*
 	 * For a follower whose disk is full (overflow.h).
 	 *
 	 * leader_evicts - whether its leader accepts requests to remove old messages.

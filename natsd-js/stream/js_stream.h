@@ -135,6 +135,12 @@ struct js_stream {
 		 * have dropped those proposals, so it sweeps again in its next term. */
 		bool has_withdrawn;
 	} background_sweeps;
+	/* A follower exceeds the limits until it has swept its own copy (task_overrun.c). */
+	struct {
+		int64_t began;		  /* monotonic; 0: there is no overrun */
+		uint64_t messages, bytes; /* what the stream held then */
+		struct timer timer;
+	} overrun;
 	/* Bits for the features that the stream's stored state uses, and that an earlier release
 	 * may lack (api/stored_feature.h). */
 	unsigned labels;

@@ -328,9 +328,9 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 }
 
 /* A consumer seems to need every message that it matches until its start is committed, and after a restart
- * until its log is replayed. */
+ * until its log is replayed.  A follower's sweep holds up no publish, so it waits for the whole replay. */
 static bool
-is_starting(struct js_consumer *c)
+is_starting(struct js_consumer *c, bool is_alone)
 {
 	struct js_stream *s = c->stream;
 	struct consumer_log_status log = c->log->status(c);
@@ -338,7 +338,7 @@ is_starting(struct js_consumer *c)
 
 	return (stream_is_replicated(s) &&
 	    ((log.provisional && c->created_wall > wall - START_NS && c->created_wall < wall + START_NS) ||
-	    (log.replaying && c->js->now < s->log->status(s).leader_changed_at + START_NS)));
+	    (log.replaying && (is_alone || c->js->now < s->log->status(s).leader_changed_at + START_NS))));
 }
 
 static enum result
@@ -347,10 +347,12 @@ sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m
 	enum result r = demand_in_slices(s, p, m);
 
 	if (r != RESULT_NONE)
-		return (r == RESULT_OK && unwanted && is_starting(p->needed_by) ? WAIT_PEER : r);
+		return (r == RESULT_OK && unwanted && is_starting(p->needed_by, p->is_alone) ? WAIT_PEER : r);
 	if (!unwanted && !was_consumed(s, m))
 		return (RESULT_OK);
-	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
+	if (stream_is_replicated(s) && !p->is_alone)
+		return (retention_remove(s, m->seq));
+	return (STORE_TRY(stream_remove(s->stored, m->seq, err)));
 }
 
 /* A consumer without a filter needs all messages from its next one on. */
@@ -370,7 +372,7 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 	uint64_t proposed = s->log->status(s).proposed;
 	struct store_message m;
 
-	if (*seq < end && !s->log->status(s).has_room)
+	if (*seq < end && !p->is_alone && !s->log->status(s).has_room)
 		return (WAIT_PEER);
 	p->needed_by = NULL;
 	for (unsigned n = 0; r == RESULT_OK && *seq < end; n++) {
@@ -398,7 +400,7 @@ retention_sweep(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, ui
 {
 	enum result r;
 
-	if (!may_remove(s))
+	if (!p->is_alone && !may_remove(s))
 		return (RESULT_OK);
 	if (unwanted || below != UINT64_MAX)
 		return (sweep_below(s, p, seq, below, unwanted, err));

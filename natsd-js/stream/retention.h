@@ -44,6 +44,7 @@ struct sweep_progress { /* zeroed at first, but for the search */
 	bool outdated;	   /* ... unless the caller says so */
 	uint64_t asked_for;
 	bool has_frontier;
+	bool is_alone; /* set by the caller: a follower removes from its own copy */
 	struct name_walk *searching, *asking; /* for the frontier; whether that sequence is needed */
 	struct js_consumer *needed_by; /* of the previous message; valid only within a slice */
 };

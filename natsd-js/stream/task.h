@@ -62,9 +62,12 @@ void task_drop_sweeps(struct js_stream *);
  *	RESULT_OK: there is none that this server may run.  The request, if any, does not wait for sweeps
  *	that are queued after it, so that many deletions cannot hold it up for ever.
  * task_sweep_delays_update - there is one, and this configuration may remove messages, or forbids that.
+ * task_sweep_precedes_purge - a follower is to apply a purge that keeps a number of messages, and must first
+ *	sweep its own copy.  WAIT_STREAM is signalled as the sweep goes on.
  */
 enum result task_sweep_precedes_limits(const struct js_stream *, const struct request *);
 bool task_sweep_delays_update(const struct js_stream *, const struct stream_config *);
+bool task_sweep_precedes_purge(struct js_stream *);
 
 /* task_find_start - searches for a new consumer's first message, and keeps the stream unchanged
  * meanwhile. */

@@ -11,7 +11,8 @@
  *
  * Only the leader removes messages, and its followers do not learn when it has finished.  So every replica
  * keeps the sweep of a deleted consumer, and runs it once it leads.  That sweep is part of the replica's
- * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.
+ * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.  Beside a nats-server,
+ * followers run it too (task_overrun.c).
  */
 #include "config.h"
 
@@ -34,6 +35,12 @@ is_withdrawal(const struct task *t)
 	return (t->kind == TASK_SWEEP_UNWANTED && !t->is_review);
 }
 
+static bool
+is_suspended(struct js_stream *s)
+{
+	return (retention_is_suspended(s) && !task_sweeps_alone(s));
+}
+
 /* ---- one slice ---- */
 
 static enum result
@@ -44,11 +51,12 @@ examine(struct js_stream *s, struct task *t, struct err *err)
 
 	if (t->sweep.search == NULL)
 		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
+	t->sweep.is_alone = task_sweeps_alone(s);
 	r = retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
 	    t->kind == TASK_SWEEP_UNWANTED, err);
 	if (s->log->status(s).proposed <= proposed)
 		return (r);
-	if (is_unfinished(r))
+	if (is_unfinished(r) || s->overrun.began != 0)
 		s->background_sweeps.proposal = s->log->status(s).proposed;
 	s->background_sweeps.has_withdrawn |= is_withdrawal(t);
 	return (r);
@@ -63,8 +71,8 @@ is_amid_inquiry(const struct task *t, uint64_t from, enum result r)
 }
 
 /* Until its removals are applied, another sweep would propose the same ones. */
-static bool
-awaits_removals(const struct js_stream *s)
+bool
+task_sweep_awaits_removals(const struct js_stream *s)
 {
 	return (log_is_in_flight(s->log->status(s), s->background_sweeps.proposal));
 }
@@ -100,8 +108,8 @@ store_change(struct js_stream *s, const struct task *t)
 		s->log->withdrawals_changed(s);
 }
 
-/* A leader's first sweep may have begun, and is joined by none: it would start over and might never end.  A
- * replicated stream drops the filter, which keeps the list short however many requests arrive. */
+/* On a leader or in an overrun the first sweep may have begun, and is joined by none: it would start over and might
+ * never end.  A replicated stream drops the filter, which keeps the list short however many requests arrive. */
 static void
 postpone(struct js_stream *s, const struct task *t)
 {
@@ -109,7 +117,7 @@ postpone(struct js_stream *s, const struct task *t)
 	struct task rest = { .kind = t->kind, .filter = stream_is_replicated(s) ? FILTER_ALL : t->filter, .seq = t->seq,
 		.keep = t->keep, .is_review = t->is_review, .queued_at = t->queued_at };
 
-	if (first == NULL || !task_joins_sweep(s->log->status(s).leads ? STAILQ_NEXT(first, link) : first, &rest)) {
+	if (first == NULL || !task_joins_sweep(s->log->status(s).leads || s->overrun.began != 0 ? STAILQ_NEXT(first, link) : first, &rest)) {
 		struct task *copy = task_copy(s, &rest);
 
 		STAILQ_INSERT_TAIL(&s->background_sweeps.list, copy, link);
@@ -167,12 +175,12 @@ may_advance(struct js_stream *s)
 {
 	if (STAILQ_EMPTY(&s->background_sweeps.list))
 		return (false);
-	if (retention_is_suspended(s)) {
+	if (is_suspended(s)) {
 		track_suspension(s);
 		return (false);
 	}
 	s->background_sweeps.awaited_until = 0;
-	return (!awaits_removals(s));
+	return (!task_sweep_awaits_removals(s));
 }
 
 static void
@@ -228,6 +236,7 @@ task_drop_sweeps(struct js_stream *s)
 		task_free(t);
 	}
 	s->background_sweeps.has_withdrawn = false;
+	task_end_overrun(s);
 }
 
 void
@@ -288,8 +297,8 @@ task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 	uint64_t from = t->seq;
 	enum result r;
 
-	if (!is_withdrawal(t) || !retention_is_suspended(s)) {
-		r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
+	if (!is_withdrawal(t) || !is_suspended(s)) {
+		r = t->sweep.asking == NULL && task_sweep_awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
 		if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t))
 			return (r);
 	}

@@ -33,7 +33,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/switching.py \
 	tests/system/replicated/tiers.py \
 	tests/system/replicated/work.py \
-	tests/system/replicated/mixed.py
+	tests/system/replicated/mixed.py tests/system/replicated/mixed_backlogs.py
 TESTS += $(REPLICATED_TESTS)
 dist_check_SCRIPTS += $(REPLICATED_TESTS) tests/system/replicated/capture.py
 EXTRA_DIST += tests/system/replicated/data

@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""A nats-server leads a full interest stream, and removes a consumer's backlog without a log entry.
+
+The oldest messages are needed.  Its followers, which are natsd, must keep them.  These cases need a nats-server.
+$NATSD_SEED names the first history, and $NATSD_SEEDS says how many run.
+"""
+
+import os
+import random
+
+from harness import LONG, SEED, equal, main, test
+from harness.cluster import META, PATIENCE, Cluster, eventually
+from harness.jetstream import SECOND, becomes, has, in_batch, seqs
+from harness.topology import nats_server
+from harness.web import page
+
+case = test(server=False, natsd_only=True)
+LIMITS = ["max_msgs", "max_bytes", "max_msgs_per_subject"]
+
+
+def cluster():
+	return Cluster(binaries=[nats_server(), None, None])
+
+
+class Backlog:
+	"""Of 2 * count messages on one subject, consumer C needs the older half, and GONE needs all."""
+
+	def __init__(self, c, name="S", limit="max_msgs", count=100, storage="file"):
+		self.c, self.name, self.limit, self.count, self.subject = c, name, limit, count, f"{name}.a"
+		self.config = {"retention": "interest", "subjects": [f"{name}.>"], "storage": storage, "allow_atomic": True}
+		self.leader, *self.followers = c.servers
+		self.needed, self.last_seq = list(range(1, count + 1)), 2 * count
+		js = c.js
+		eventually(lambda: "error" not in js.try_stream(name, **self.config), "a placement")
+		c.elect(self.leader, name)
+		for consumer in "GONE", "C":
+			js.consumer(consumer, name, filter_subject=self.subject, ack_wait=3600 * SECOND, max_ack_pending=-1)
+			c.agreed_state(f"{name}.{consumer}")
+		js.fill(2 * count, self.subject, size=1000)
+		for m in js.fetch(2 * count, "C", name)[count:]:
+			js.post(m.reply)
+		for node in c.servers:
+			becomes(lambda node=node: node.copy_of(f"{name}.C")["pending"], count)
+		self.full = {"max_msgs": 2 * count, "max_bytes": js.state(name)["bytes"], "max_msgs_per_subject": 2 * count}[limit]
+		self.set_limit(self.full)
+
+	def on(self, node):
+		return next(stream for account in page(node, "jsz?acc=A&consumers=1&config=1")["account_details"]
+		            for stream in account["stream_detail"] if stream["name"] == self.name)
+
+	def set_limit(self, value):
+		self.c.js.stream(self.name, "UPDATE", **self.config, **{self.limit: value})
+		for node in self.c.others():
+			becomes(lambda node=node: self.on(node)["config"][self.limit], value)
+
+	def withdraw(self, how="delete"):
+		"""As on a nats-server, a follower that has not heard of it yet would evict."""
+		js = self.c.js
+		if how == "delete":
+			js.api(f"CONSUMER.DELETE.{self.name}.GONE")
+		else:
+			js.consumer("GONE", self.name, filter_subject=f"{self.name}.nothing", ack_wait=3600 * SECOND, max_ack_pending=-1)
+		for node in self.c.others():
+			becomes(lambda node=node: [consumer["name"] for consumer in self.on(node)["consumer_detail"]
+			                           if consumer["config"]["filter_subject"] == self.subject], ["C"])
+		js.reaches(self.name, self.count)
+
+	def add(self, count):
+		self.needed += range(self.last_seq + 1, self.last_seq + count + 1)
+		self.last_seq += count
+
+	def publish(self, count=5):
+		self.c.js.fill(count, self.subject, size=1000)
+		self.add(count)
+
+	def publish_a_batch(self):
+		for n in range(1, 5):
+			self.c.js.post(self.subject, "x" * 500, in_batch("b", n))
+		self.c.js.store(self.subject, body="x" * 500, headers=in_batch("b", 5, "1"))
+		self.add(5)
+
+	def lower_the_limit(self):
+		self.set_limit(self.full * 4 // 5)
+
+	def purge_the_oldest(self):
+		has(self.c.js.api(f"STREAM.PURGE.{self.name}", {"keep": len(self.needed) - 1}), purged=1)
+		del self.needed[0]
+
+	def check(self, followers=None):
+		for node in followers or self.followers:
+			self.c.elect(node, self.name)
+			becomes(lambda: self.c.js.state(self.name)["messages"] <= len(self.needed), True, PATIENCE, what="the sweep")
+			kept = seqs(self.c.js.contents(self.name))
+			equal(sorted(set(self.needed) - set(kept))[:20], [], f"needed messages that {node} lacks")
+			equal(kept, self.needed)
+
+
+@case
+def each_limit_evicts_the_backlog_first():
+	with cluster() as c:
+		for limit, count in zip(LIMITS, (2000, 20, 20)):
+			b = Backlog(c, limit.upper(), limit, count)
+			b.withdraw()
+			b.publish()
+			b.check()
+
+
+@case
+def a_lower_limit_and_a_purge_do_not_count_the_backlog():
+	with cluster() as c:
+		for name, action in ("LOWER", Backlog.lower_the_limit), ("PURGE", Backlog.purge_the_oldest):
+			b = Backlog(c, name)
+			b.withdraw()
+			action(b)
+			has(c.agreed_state(name), messages=len(b.needed), first_seq=b.needed[0])
+
+
+@case
+def a_follower_that_missed_the_deletion_evicts_the_backlog_first():
+	with cluster() as c:
+		b = Backlog(c)
+		c.elect(b.leader, META, "S.C")
+		b.followers[1].finish()
+		b.withdraw()
+		b.publish(50)
+		c.recover()
+		b.check(b.followers[::-1])
+
+
+@case
+def a_follower_enforces_the_limits_once_it_has_swept():
+	with cluster() as c:
+		for limit in LIMITS:
+			b = Backlog(c, limit.upper(), limit)
+			b.withdraw()
+			b.publish(150)
+			state = c.js.state(b.name)
+			has(c.agreed_state(b.name), messages=state["messages"], first_seq=state["first_seq"], last_seq=350)
+
+
+class History:
+	def __init__(self, c, seed):
+		self.c, self.rng = c, random.Random(seed)
+		self.shape = {"limit": self.rng.choice(LIMITS), "count": self.rng.choice([100, 100, 2000]),
+		              "storage": self.rng.choice(["file", "file", "memory"])}
+		self.how = self.rng.choice(["delete", "refilter"])
+		self.actions = self.rng.sample([Backlog.publish, Backlog.publish_a_batch, Backlog.lower_the_limit,
+		                                Backlog.purge_the_oldest], self.rng.randint(1, 3))
+		self.fault = self.rng.choice(["nothing", "stop", "crash", "js", "raft", "a new consumer"])
+		self.fault_at = self.rng.randrange(len(self.actions) + 2)
+		print(f"# NATSD_SEED={seed} NATSD_SEEDS=1: {self.shape}, {self.how}, {[action.__name__ for action in self.actions]},",
+		      f"{self.fault} at step {self.fault_at}")
+
+	def strike(self, node):
+		if self.fault == "stop":
+			node.finish()
+		elif self.fault == "crash":
+			node.crash()
+		elif self.fault == "a new consumer":
+			self.c.js.consumer("NEW", filter_subject="S.other")
+		elif self.fault != "nothing":
+			node.kill_role(self.fault)
+			self.c.recover()
+
+	def play(self):
+		b = Backlog(self.c, **self.shape)
+		self.c.elect(b.leader, META, "S.C", "S.GONE")
+		self.rng.shuffle(b.followers)
+		steps = [lambda b: b.withdraw(self.how), *self.actions]
+		steps.insert(self.fault_at, lambda b: self.strike(b.followers[0]))
+		for step in steps:
+			step(b)
+		self.c.recover()
+		b.check()
+
+
+def history(seed):
+	def run():
+		with cluster() as c:
+			History(c, seed).play()
+	run.__name__ = f"seed_{seed}"
+	case(run)
+
+
+for number in range(SEED, SEED + int(os.environ.get("NATSD_SEEDS") or (40 if LONG else 0))):
+	history(number)
+main()
