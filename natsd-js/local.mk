@@ -194,7 +194,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/stream_info.c natsd-js/stream/stream_info.h \
 	natsd-js/stream/quotes.c natsd-js/stream/quotes.h \
 	natsd-js/stream/task.c natsd-js/stream/task.h natsd-js/stream/task_priv.h natsd-js/stream/task_batch.c natsd-js/stream/task_blocked.c \
-	natsd-js/stream/task_overrun.c natsd-js/stream/task_sweep.c
+	natsd-js/stream/task_follower.c natsd-js/stream/task_sweep.c
 
 dist_man_MANS += natsd-js/natsd-js.8
 include natsd-js/api/local.mk

@@ -119,6 +119,8 @@ asset_unsettle(struct asset *a)
 	if (!a->unsettled) {
 		TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
 		cl->first_waiting = NULL;
+		if (a->parent != NULL)
+			a->parent->unsettled_consumers++;
 	}
 	a->unsettled = true;
 	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->js->now);

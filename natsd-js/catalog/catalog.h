@@ -97,6 +97,7 @@ struct asset {
 	struct assignment *applied;
 	uint64_t index;		  /* meta log index of the asset's last change */
 	uint64_t consumers_index; /* meta log index of the last change of any of its consumers */
+	uint32_t unsettled_consumers;
 	int64_t changed_at;
 	struct share share;
 	unsigned expiries; /* how often this server has asked for the asset's deletion */

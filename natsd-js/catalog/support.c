@@ -30,6 +30,12 @@ support_plain_host(const struct asset *a)
 	return (plain_host(a, false));
 }
 
+bool
+support_may_have_plain_host(const struct asset *a)
+{
+	return (plain_host(a, true) != 0);
+}
+
 const struct asset *
 support_letter_target(const struct asset *stream, const struct consumer_config *config)
 {

@@ -13,6 +13,9 @@
 /* support_plain_host - a server that has or is to get the asset, and is known to be plain.  0: none.  NULL is fine. */
 uint64_t support_plain_host(const struct asset *);
 
+/* support_may_have_plain_host - there is one, or a server that has not described itself to this one yet. */
+bool support_may_have_plain_host(const struct asset *);
+
 /* support_check - the servers can host a consumer of the stream with this configuration.  old: the one that it
  * replaces; may be NULL.  0; -1: why. */
 int support_check(const struct asset *stream, const struct consumer_config *, const struct consumer_config *old,

@@ -364,7 +364,8 @@ update_stream(struct asset *a, struct js_stream *s)
 		return (WAIT_STREAM);
 	noted = note_orders_config(s->replica);
 	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
-	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
+	    s->replica->log.configured <= a->cluster->meta_index && !note_postpones_update(s->replica, a->applied->stream_config) &&
+	    configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
 	result = follow(s->replica, a);
 	if (a->restoring && a->cluster->control->unassigned_await_stream)
@@ -602,6 +603,8 @@ finish(struct asset *a)
 {
 	struct replica *r = asset_replica(a);
 
+	if (a->parent != NULL)
+		a->parent->unsettled_consumers--;
 	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
 	if (a->retry_at <= a->cluster->js->now)
 		a->retry_at = 0;

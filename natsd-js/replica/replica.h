@@ -134,6 +134,7 @@ struct stream_log {
 	/* The last Raft term whose leader logged the stream's configuration in the stream's own log
 	 * (stream_note.c).  0 if this copy takes the configuration from the meta log instead. */
 	uint64_t noted_term;
+	bool owes_update; /* the assignment's configuration waits for this follower's sweep */
 	/* The meta log index that goes with the latest configuration in the stream's own Raft log;
 	 * 0 if none.  Until this server has applied the meta log that far, its assignment of the
 	 * stream may be outdated, and consumers restored from a backup may be missing. */
@@ -537,6 +538,9 @@ enum result note_apply_summary(struct replica *, struct str note);
 /* note_end_replay - after a replay, restores the log's configuration if damage has swallowed an update. */
 enum result note_end_replay(struct replica *);
 enum result note_before_item(struct replica *, const struct log_item *);
+/* note_postpones_update - this follower must sweep its copy before it takes the assignment's configuration.  It will
+ * be matched to the assignment again then. */
+bool note_postpones_update(struct replica *, const struct stream_config *);
 void note_tend(struct replica *);
 
 /* note_summarize - adds natsd's own state, such as the configuration, to a stream's snapshot.  It

@@ -54,12 +54,18 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	 * disk too.  At most its deduplication id is written, and applying it lets the larger Raft
 	 * log entry be compacted. */
 	p.proposed.m.promised |= p.proposed.skipped;
+	if (from_log && !p.proposed.skipped && (result = task_follower_sweep_before(s, &p.proposed.m)) != RESULT_OK) {
+		publish_end(&p);
+		return (result);
+	}
 	result = publish_propose(&p);
 	replica_fail(r, result == RESULT_ERROR ? p.why.text : NULL);
 	if (result == RESULT_OK && p.h->source.n > 0)
 		sources_see(s, p.h->source);
 	if (result == RESULT_OK && !p.proposed.skipped && r->group.leading)
 		retention_arrived(s, &p.proposed.m);
+	else if (result == RESULT_OK && !p.proposed.skipped && from_log)
+		task_follower_sweep_after(s, seq);
 	publish_end(&p);
 	return (result);
 }
@@ -313,7 +319,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		return (replica_reject(r, op));
 	if ((result = may_remove_now(s, &done.p, &asked)) != RESULT_OK)
 		return (result);
-	if (op == OP_PURGE && removes && done.p.purge.what.keep > 0 && task_sweep_precedes_purge(s))
+	if (op == OP_PURGE && removes && done.p.purge.what.keep > 0 && task_follower_awaits_sweep(s))
 		return (WAIT_STREAM);
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");

@@ -331,8 +331,8 @@ stream_log_lead(struct replica *r)
 	if (taken == RESULT_OK)
 		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
 	buf_free(&state);
-	note_config(r, true);
 	task_lead_sweeps(r->stream);
+	note_config(r, true);
 	retention_review(r->stream);
 }
 
@@ -379,29 +379,28 @@ withdrawals_changed(struct js_stream *s)
 	replica_changed(s->replica);
 }
 
-/* A leader that logs no configuration is a nats-server, even if it has not described itself to this server yet. */
+/* Until all members have described themselves, a leader that logs no configuration is taken for a nats-server. */
 static bool
-may_miss_removals(const struct js_stream *s)
+has_plain_member(const struct replica *r, const struct asset *a)
+{
+	if (r->log.noted_term == 0)
+		return (a == NULL || support_may_have_plain_host(a));
+	return (support_plain_host(a) != 0);
+}
+
+static enum follower_state
+follower_state(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
 	const struct asset *a = asset_of(r);
 
-	return (!r->group.leading && (r->log.noted_term == 0 || (a != NULL && support_plain_host(a) != 0)));
-}
-
-static bool
-knows_consumers(const struct js_stream *s)
-{
-	const struct replica *r = s->replica;
-
-	return (r->cluster->current && !sync_is_fetching(r->log.stage) && !retention_lacks_consumers(s) &&
-	    consumer_sets_last_index(r) != 0);
-}
-
-static bool
-is_current(const struct js_stream *s)
-{
-	return (group_is_current(&s->replica->group) && knows_consumers(s));
+	if (r->group.leading || !has_plain_member(r, a))
+		return (FOLLOWER_RELIES_ON_LOG);
+	if (a == NULL || !r->cluster->current || sync_is_fetching(r->log.stage) || retention_lacks_consumers(s))
+		return (FOLLOWER_LACKS_CONSUMERS);
+	if (a->unsettled_consumers > 0)
+		return (FOLLOWER_OWES_CHANGES);
+	return (group_is_current(&r->group) ? FOLLOWER_IS_CURRENT : FOLLOWER_CATCHES_UP);
 }
 
 static void
@@ -457,9 +456,7 @@ const struct stream_log_ops replica_stream_log = {
 	.confirm_read = confirm_read,
 	.confirm_refusal = confirm_refusal,
 	.withdrawals_changed = withdrawals_changed,
-	.may_miss_removals = may_miss_removals,
-	.knows_consumers = knows_consumers,
-	.is_current = is_current,
+	.follower_state = follower_state,
 	.leader_evicts = copy_audit_leader_evicts,
 	.ask_to_evict = copy_audit_ask_to_evict,
 	.last_seq = last_seq,

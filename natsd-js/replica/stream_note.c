@@ -31,6 +31,7 @@
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/task.h"
 
 #define SNAPSHOT_SOURCE STR(" natsd")
 /* A natsd leader begins its term by logging the stream's configuration (a note).  One that has not
@@ -144,7 +145,11 @@ note_config(struct replica *r, bool begins_term)
 	struct stream_config *config = newer_config(r);
 	unsigned with = WITH_TIME | (begins_term ? WITH_ANNEX : 0);
 
-	if (config != NULL) {
+	/* An update that waited for the previous leader's sweep waits for this one's, and is then matched again. */
+	if (config != NULL && begins_term && task_sweep_delays_update(r->stream, config)) {
+		propose_note(r, (struct note){ with, r->stream->config, .meta_index = r->log.configured });
+		replica_unsettle(r);
+	} else if (config != NULL) {
 		propose_note(r, (struct note){ with, config, .meta_index = MAX(asset_of(r)->index, r->log.configured) });
 		r->log.config_note = r->group.proposed;
 		replica_update_parking(r);
@@ -225,6 +230,27 @@ schedule_consumer_count(struct replica *r)
 		replica_resume(r, WAIT_PEER);
 }
 
+/* The assignment cannot wait instead: those of the consumers wait for it, and the sweep needs them. */
+bool
+note_postpones_update(struct replica *r, const struct stream_config *config)
+{
+	r->log.owes_update = task_follower_delays_update(r->stream, config);
+	if (r->log.owes_update)
+		replica_due(r, r->stream->js->now + WAIT_LIMIT_NS);
+	return (r->log.owes_update);
+}
+
+static void
+retry_update(struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+
+	if (a == NULL || a->applied == NULL || a->applied->unsupported != NULL || !note_postpones_update(r, a->applied->stream_config)) {
+		r->log.owes_update = false;
+		replica_unsettle(r);
+	}
+}
+
 void
 note_tend(struct replica *r)
 {
@@ -235,6 +261,8 @@ note_tend(struct replica *r)
 	if (r->failure == NULL && is_unfinished(result = note_end_replay(r)))
 		replica_resume(r, result);
 	schedule_consumer_count(r);
+	if (r->log.owes_update)
+		retry_update(r);
 	if (r->log.noted_term == 0 || r->log.noted_term == g->status.term || group_is_elected(g) ||
 	    !group_is_current(g) || g->applied.index < g->status.commit)
 		return;

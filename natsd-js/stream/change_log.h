@@ -64,6 +64,16 @@ enum log_note {
 	NOTE_MIRRORED	/* the mirror has caught up with the stream that it copies */
 };
 
+/* Who removes a deleted consumer's messages from this copy.  A nats-server logs no such removals, and a natsd that
+ * takes over from it may no longer have the messages.  So a follower in a group with one has to do it alone. */
+enum follower_state {
+	FOLLOWER_RELIES_ON_LOG,	  /* all members are natsd, or this is the leader */
+	FOLLOWER_LACKS_CONSUMERS, /* alone, but not yet: it may lack assigned consumers, or is being fetched */
+	FOLLOWER_OWES_CHANGES,	  /* alone; it has yet to delete or update a consumer */
+	FOLLOWER_CATCHES_UP,	  /* alone; it is applying old entries of the stream's log */
+	FOLLOWER_IS_CURRENT	  /* alone */
+};
+
 struct stream_log_ops {
 	/* The stream was assigned by a meta leader, which alone may update or delete it. */
 	bool assigned;
@@ -85,20 +95,8 @@ struct stream_log_ops {
 	void (*confirm_refusal)(struct js_stream *);
 	/* withdrawals_changed - the result of task_owes_withdrawal may have changed. */
 	void (*withdrawals_changed)(struct js_stream *);
-
-	/*
-	 * Only for a stream with a Raft log (task_overrun.c).
-	 *
-	 * may_miss_removals - this is a follower, and the log may lack the removal of a deleted consumer's messages.
-	 * A nats-server logs none, and a natsd that takes over from it may no longer have those messages.
-	 *
-	 * knows_consumers - this copy has exactly the consumers that the cluster assigns, and is not being fetched.
-	 *
-	 * is_current - it knows them, and has also caught up with the stream's log.
-	 */
-	bool (*may_miss_removals)(const struct js_stream *);
-	bool (*knows_consumers)(const struct js_stream *);
-	bool (*is_current)(const struct js_stream *);
+	/* follower_state - only for a stream with a Raft log. */
+	enum follower_state (*follower_state)(const struct js_stream *);
 
 	/*
 	 * For a follower whose disk is full (overflow.h).

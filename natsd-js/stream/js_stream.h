@@ -131,16 +131,11 @@ struct js_stream {
 		struct timer timer;
 		uint64_t proposal; /* they wait until the Raft proposal with this number is applied */
 		int64_t awaited_until; /* not 0: they are suspended, and limits wait for them until this monotonic time */
+		int64_t follower_waits_until; /* not 0: the log waits for them until this monotonic time (task_follower.c) */
 		/* As the leader, this replica has proposed to remove what a consumer gave up.  The end of its term may
 		 * have dropped those proposals, so it sweeps again in its next term. */
 		bool has_withdrawn;
 	} background_sweeps;
-	/* A follower exceeds the limits until it has swept its own copy (task_overrun.c). */
-	struct {
-		int64_t began;		  /* monotonic; 0: there is no overrun */
-		uint64_t messages, bytes; /* what the stream held then */
-		struct timer timer;
-	} overrun;
 	/* Bits for the features that the stream's stored state uses, and that an earlier release
 	 * may lack (api/stored_feature.h). */
 	unsigned labels;

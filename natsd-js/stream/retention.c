@@ -328,7 +328,7 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 }
 
 /* A consumer seems to need every message that it matches until its start is committed, and after a restart
- * until its log is replayed.  A follower's sweep holds up no publish, so it waits for the whole replay. */
+ * until its log is replayed.  A follower's sweep holds up no publisher, so it waits for the whole replay. */
 static bool
 is_starting(struct js_consumer *c, bool is_alone)
 {

@@ -124,8 +124,6 @@ task_limits_slice(struct js_stream *s, const struct str *subject, struct err *er
 {
 	enum result r;
 
-	if (task_overruns(s, subject))
-		return (task_overrun_enforce(s, subject, err));
 	if (subject == NULL)
 		stream_tell_cost(s->stored, s->consumers.count);
 	r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));
@@ -695,7 +693,6 @@ tasks_free(struct js_stream *s)
 	timer_stop(&s->lane->background, &s->task_timer);
 	timer_stop(&s->lane->background, &s->unblock_timer);
 	timer_stop(&s->lane->background, &s->background_sweeps.timer);
-	task_end_overrun(s);
 	lane_clean(s->lane, &s->tasks_dirty);
 	STAILQ_CONCAT(&s->tasks, &s->background_sweeps.list);
 	STAILQ_CONCAT(&s->tasks, &s->blocked_tasks);

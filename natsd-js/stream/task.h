@@ -62,12 +62,23 @@ void task_drop_sweeps(struct js_stream *);
  *	RESULT_OK: there is none that this server may run.  The request, if any, does not wait for sweeps
  *	that are queued after it, so that many deletions cannot hold it up for ever.
  * task_sweep_delays_update - there is one, and this configuration may remove messages, or forbids that.
- * task_sweep_precedes_purge - a follower is to apply a purge that keeps a number of messages, and must first
- *	sweep its own copy.  WAIT_STREAM is signalled as the sweep goes on.
  */
 enum result task_sweep_precedes_limits(const struct js_stream *, const struct request *);
 bool task_sweep_delays_update(const struct js_stream *, const struct stream_config *);
-bool task_sweep_precedes_purge(struct js_stream *);
+
+/*
+ * The same for a follower that sweeps its own copy (task_follower.c).  On any other stream these do nothing.
+ *
+ * task_follower_sweep_before - a logged message is to be stored.  If it would reach a limit, runs the sweeps first.
+ *	Any result but RESULT_OK is unfinished.
+ * task_follower_sweep_after - it has been stored.
+ * task_follower_awaits_sweep - a change that counts the stream's messages has to wait with WAIT_STREAM.
+ * task_follower_delays_update - so has this configuration.
+ */
+enum result task_follower_sweep_before(struct js_stream *, const struct store_message *);
+void task_follower_sweep_after(struct js_stream *, uint64_t seq);
+bool task_follower_awaits_sweep(struct js_stream *);
+bool task_follower_delays_update(struct js_stream *, const struct stream_config *);
 
 /* task_find_start - searches for a new consumer's first message, and keeps the stream unchanged
  * meanwhile. */

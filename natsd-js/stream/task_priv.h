@@ -1,5 +1,5 @@
 /*
- * What task.c, task_batch.c, task_blocked.c, task_overrun.c and task_sweep.c share.
+ * What task.c, task_batch.c, task_blocked.c, task_follower.c and task_sweep.c share.
  */
 #ifndef NATSD_JS_STREAM_TASK_PRIV_H
 #define NATSD_JS_STREAM_TASK_PRIV_H
@@ -70,22 +70,21 @@ bool task_outlasts(const struct js_stream *, const struct task *, const struct e
 /*
  * task_sweep_slice - of a sweep that makes the stream busy.  RESULT_OK also if the rest goes on in the background.
  * task_joins_sweep - true: the task is a sweep, and `list` or a task behind it now covers its messages too.
- * task_sweep_awaits_removals - those that a sweep has proposed are not applied yet.
+ * task_advance_sweeps - runs a slice of the first background sweep.  WAIT_PEER: there is none that may run.
+ * task_postpone_withdrawal - queues a background sweep for unneeded messages from this sequence on.
+ * task_update_depends_on_sweep - this configuration may remove messages, or forbids that.
  */
 enum result task_sweep_slice(struct js_stream *, struct task *, struct err *);
 bool task_joins_sweep(struct task *list, const struct task *);
-bool task_sweep_awaits_removals(const struct js_stream *);
+enum result task_advance_sweeps(struct js_stream *);
+void task_postpone_withdrawal(struct js_stream *, uint64_t seq);
+bool task_update_depends_on_sweep(const struct js_stream *, const struct stream_config *);
 
 /*
- * task_overruns - the limits are about to be enforced, on one subject or with NULL on all.  Begins an overrun if
- *	that could evict needed messages from a follower, and returns whether there is one.
- * task_overrun_enforce - replaces stream_enforce during an overrun.
- * task_sweeps_alone - an overrun lets this follower's sweeps remove from its own copy now.
- * task_end_overrun - if there is one, without enforcing the limits.
+ * task_sweeps_alone - this is a follower whose sweeps may remove from its own copy now (task_follower.c).
+ * task_will_sweep_alone - they may once it knows the stream's consumers.
  */
-bool task_overruns(struct js_stream *, const struct str *subject);
-enum result task_overrun_enforce(struct js_stream *, const struct str *subject, struct err *);
 bool task_sweeps_alone(const struct js_stream *);
-void task_end_overrun(struct js_stream *);
+bool task_will_sweep_alone(const struct js_stream *);
 
 #endif

@@ -12,7 +12,7 @@
  * Only the leader removes messages, and its followers do not learn when it has finished.  So every replica
  * keeps the sweep of a deleted consumer, and runs it once it leads.  That sweep is part of the replica's
  * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.  Beside a nats-server,
- * followers run it too (task_overrun.c).
+ * followers run it too (task_follower.c).
  */
 #include "config.h"
 
@@ -56,7 +56,7 @@ examine(struct js_stream *s, struct task *t, struct err *err)
 	    t->kind == TASK_SWEEP_UNWANTED, err);
 	if (s->log->status(s).proposed <= proposed)
 		return (r);
-	if (is_unfinished(r) || s->overrun.began != 0)
+	if (is_unfinished(r))
 		s->background_sweeps.proposal = s->log->status(s).proposed;
 	s->background_sweeps.has_withdrawn |= is_withdrawal(t);
 	return (r);
@@ -71,8 +71,8 @@ is_amid_inquiry(const struct task *t, uint64_t from, enum result r)
 }
 
 /* Until its removals are applied, another sweep would propose the same ones. */
-bool
-task_sweep_awaits_removals(const struct js_stream *s)
+static bool
+awaits_removals(const struct js_stream *s)
 {
 	return (log_is_in_flight(s->log->status(s), s->background_sweeps.proposal));
 }
@@ -108,16 +108,17 @@ store_change(struct js_stream *s, const struct task *t)
 		s->log->withdrawals_changed(s);
 }
 
-/* On a leader or in an overrun the first sweep may have begun, and is joined by none: it would start over and might
- * never end.  A replicated stream drops the filter, which keeps the list short however many requests arrive. */
+/* A first sweep that may have begun is joined by none: it would start over and might never end.  A
+ * replicated stream drops the filter, which keeps the list short however many requests arrive. */
 static void
 postpone(struct js_stream *s, const struct task *t)
 {
 	struct task *first = STAILQ_FIRST(&s->background_sweeps.list);
 	struct task rest = { .kind = t->kind, .filter = stream_is_replicated(s) ? FILTER_ALL : t->filter, .seq = t->seq,
 		.keep = t->keep, .is_review = t->is_review, .queued_at = t->queued_at };
+	bool runs = s->log->status(s).leads || task_sweeps_alone(s);
 
-	if (first == NULL || !task_joins_sweep(s->log->status(s).leads || s->overrun.began != 0 ? STAILQ_NEXT(first, link) : first, &rest)) {
+	if (first == NULL || !task_joins_sweep(runs ? STAILQ_NEXT(first, link) : first, &rest)) {
 		struct task *copy = task_copy(s, &rest);
 
 		STAILQ_INSERT_TAIL(&s->background_sweeps.list, copy, link);
@@ -157,7 +158,7 @@ advance_background(struct js_stream *s, struct task *t)
 	return (RESULT_AGAIN);
 }
 
-/* While a sweep is suspended, its timer only ends the wait of the limits. */
+/* While a sweep is suspended, its timer ends the wait of the limits, or lets a follower check again. */
 static void
 track_suspension(struct js_stream *s)
 {
@@ -167,6 +168,8 @@ track_suspension(struct js_stream *s)
 		*until = s->js->now + SUSPENSION_NS;
 	if (s->js->now < *until)
 		timer_advance(&s->lane->background, &s->background_sweeps.timer, *until);
+	if (task_will_sweep_alone(s))
+		timer_advance(&s->lane->background, &s->background_sweeps.timer, s->js->now + WAIT_LIMIT_NS);
 	js_signal(s->js, WAIT_STREAM);
 }
 
@@ -180,22 +183,29 @@ may_advance(struct js_stream *s)
 		return (false);
 	}
 	s->background_sweeps.awaited_until = 0;
-	return (!task_sweep_awaits_removals(s));
+	return (!awaits_removals(s));
+}
+
+enum result
+task_advance_sweeps(struct js_stream *s)
+{
+	enum result r = may_advance(s) ? js_stream_ready(s, 0) : WAIT_PEER;
+
+	if (r != RESULT_OK)
+		return (r);
+	return (stream_should_pause(s->stored) ? WAIT_ROOM : advance_background(s, STAILQ_FIRST(&s->background_sweeps.list)));
 }
 
 static void
 on_timer(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, background_sweeps.timer);
-	struct task *t = STAILQ_FIRST(&s->background_sweeps.list);
 	enum result r;
 
 	if (!may_advance(s))
 		return;
 	js_stream_at_work(s, WORK_TIMER);
-	if ((r = js_stream_ready(s, 0)) == RESULT_OK)
-		r = stream_should_pause(s->stored) ? WAIT_ROOM : advance_background(s, t);
-	if (r == WAIT_PEER) /* task_resume_sweeps usually comes sooner */
+	if ((r = task_advance_sweeps(s)) == WAIT_PEER) /* task_resume_sweeps usually comes sooner */
 		timer_advance(&s->lane->background, timer, s->js->now + WAIT_LIMIT_NS);
 	else
 		timer_resume(&s->lane->background, timer, r, s->js->now);
@@ -236,13 +246,18 @@ task_drop_sweeps(struct js_stream *s)
 		task_free(t);
 	}
 	s->background_sweeps.has_withdrawn = false;
-	task_end_overrun(s);
 }
 
 void
 task_postpone_sweep(struct js_stream *s, uint64_t seq)
 {
 	postpone(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
+}
+
+void
+task_postpone_withdrawal(struct js_stream *s, uint64_t seq)
+{
+	postpone(s, &(struct task){ .kind = TASK_SWEEP_UNWANTED, .seq = seq });
 }
 
 bool
@@ -273,21 +288,28 @@ task_sweep_precedes_limits(const struct js_stream *s, const struct request *rq)
 }
 
 bool
-task_sweep_delays_update(const struct js_stream *s, const struct stream_config *c)
+task_update_depends_on_sweep(const struct js_stream *s, const struct stream_config *c)
 {
-	return (task_sweep_precedes_limits(s, NULL) == WAIT_STREAM &&
-	    (c->retention != s->config->retention || c->sealed != s->config->sealed ||
+	return (c->retention != s->config->retention || c->sealed != s->config->sealed ||
 	    (c->max_msgs > 0 && stream_messages(s->stored) > (uint64_t)c->max_msgs) ||
 	    (c->max_bytes > 0 && stream_bytes(s->stored) > (uint64_t)c->max_bytes) ||
-	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject)));
+	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject));
+}
+
+bool
+task_sweep_delays_update(const struct js_stream *s, const struct stream_config *c)
+{
+	return (task_sweep_precedes_limits(s, NULL) == WAIT_STREAM && task_update_depends_on_sweep(s, c));
 }
 
 /* ---- the queue of tasks ---- */
 
+/* A follower that sweeps alone must finish before it creates the next consumer, which would seem to need the backlog.
+ * It cannot wait for a consumer to start while it is busy. */
 static bool
-belongs_in_background(const struct js_stream *s, const struct task *t)
+belongs_in_background(const struct js_stream *s, const struct task *t, enum result r)
 {
-	return (t->is_review || stream_is_replicated(s) || (t->kind == TASK_SWEEP_UNWANTED &&
+	return (t->is_review || (stream_is_replicated(s) && (!t->sweep.is_alone || r == WAIT_PEER)) || (t->kind == TASK_SWEEP_UNWANTED &&
 	    stream_messages(s->stored) > SHORT_BACKLOG && stream_last_seq(s->stored) > t->seq + SHORT_BACKLOG));
 }
 
@@ -298,8 +320,8 @@ task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 	enum result r;
 
 	if (!is_withdrawal(t) || !is_suspended(s)) {
-		r = t->sweep.asking == NULL && task_sweep_awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
-		if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t))
+		r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
+		if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t, r))
 			return (r);
 	}
 	postpone(s, t);

@@ -265,6 +265,23 @@ def a_crash_of_the_leader_and_of_the_others_js(c, leader):
 	return c.others(leader)[0]
 
 
+@shared.case(natsd_only=True)
+def a_lower_limit_waits_for_the_sweep_after_a_step_down(c):
+	config = {"retention": "interest", "num_replicas": 3}
+	fill(c.js, config)
+	leader = c.leader("S")
+	js, meta = c.connect(leader), c.watch("$NRG.AE._meta_", "SYS")
+	c.disturb()
+	begin_sweep(js)
+	meta.rest()
+	js.post("$JS.API.STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "max_msgs": NEEDED} | config, reply=js.listen().subject)
+	meta.take(2)  # the update, and its commit
+	a_step_down(c, leader)
+	c.recover()
+	becomes(lambda: js.api("STREAM.INFO.S")["config"]["max_msgs"], NEEDED, PATIENCE)
+	keeps_the_needed(js, 0)
+
+
 def publishes_wait_at_the_limit_of_their_account(js):
 	fill(js, {"retention": "interest"})
 	reload(js.server, LIMITED.replace("max_file: 1GB", f"max_file: {js.state()['bytes'] + 1}"))

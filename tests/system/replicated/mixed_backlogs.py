@@ -86,6 +86,13 @@ class Backlog:
 		has(self.c.js.api(f"STREAM.PURGE.{self.name}", {"keep": len(self.needed) - 1}), purged=1)
 		del self.needed[0]
 
+	def add_a_consumer(self):
+		self.c.js.consumer("NEW", self.name, filter_subject=self.subject)
+
+	def keep_all(self):
+		self.config["retention"] = "limits"
+		self.set_limit(self.full)
+
 	def check(self, followers=None):
 		for node in followers or self.followers:
 			self.c.elect(node, self.name)
@@ -128,14 +135,43 @@ def a_follower_that_missed_the_deletion_evicts_the_backlog_first():
 
 
 @case
-def a_follower_enforces_the_limits_once_it_has_swept():
+def a_follower_that_missed_several_backlogs_evicts_each_backlog_first():
 	with cluster() as c:
-		for limit in LIMITS:
-			b = Backlog(c, limit.upper(), limit)
+		b = Backlog(c)
+		c.elect(b.leader, META, "S.C")
+		b.withdraw()
+		b.followers[1].finish()
+		for _ in range(4):
+			c.js.consumer("GONE", filter_subject="S.b")
+			c.js.fill(90, "S.b")
+			b.last_seq += 90
 			b.withdraw()
-			b.publish(150)
-			state = c.js.state(b.name)
-			has(c.agreed_state(b.name), messages=state["messages"], first_seq=state["first_seq"], last_seq=350)
+		c.recover()
+		b.check(b.followers[::-1])
+
+
+@case
+def a_new_consumer_and_a_new_policy_do_not_keep_the_backlog():
+	with cluster() as c:
+		for name, action in ("AGAIN", Backlog.add_a_consumer), ("POLICY", Backlog.keep_all):
+			b = Backlog(c, name, count=2000)
+			c.js.api(f"CONSUMER.DELETE.{name}.GONE")
+			c.js.reaches(name, b.count)
+			action(b)
+			b.publish()
+			has(c.agreed_state(name), messages=len(b.needed), first_seq=1)
+
+
+@case
+def a_follower_that_catches_up_evicts_what_its_leader_did():
+	with cluster() as c:
+		b = Backlog(c)
+		c.elect(b.leader, META, "S.C", "S.GONE")
+		b.followers[1].finish()
+		b.publish(150)
+		c.js.remove(*range(301, 351))
+		c.recover()
+		has(c.agreed_state(), messages=150, first_seq=151)
 
 
 class History:
@@ -146,7 +182,7 @@ class History:
 		self.how = self.rng.choice(["delete", "refilter"])
 		self.actions = self.rng.sample([Backlog.publish, Backlog.publish_a_batch, Backlog.lower_the_limit,
 		                                Backlog.purge_the_oldest], self.rng.randint(1, 3))
-		self.fault = self.rng.choice(["nothing", "stop", "crash", "js", "raft", "a new consumer"])
+		self.fault = self.rng.choice(["nothing", "stop", "crash", "wipe", "js", "raft", "a new consumer"])
 		self.fault_at = self.rng.randrange(len(self.actions) + 2)
 		print(f"# NATSD_SEED={seed} NATSD_SEEDS=1: {self.shape}, {self.how}, {[action.__name__ for action in self.actions]},",
 		      f"{self.fault} at step {self.fault_at}")
@@ -156,6 +192,9 @@ class History:
 			node.finish()
 		elif self.fault == "crash":
 			node.crash()
+		elif self.fault == "wipe":
+			node.crash()
+			node.wipe()
 		elif self.fault == "a new consumer":
 			self.c.js.consumer("NEW", filter_subject="S.other")
 		elif self.fault != "nothing":
