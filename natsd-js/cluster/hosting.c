@@ -363,6 +363,7 @@ update_stream(struct asset *a, struct js_stream *s)
 	if (a->applied->unsupported == NULL && task_sweep_delays_update(s, a->applied->stream_config))
 		return (WAIT_STREAM);
 	noted = note_orders_config(s->replica);
+	s->replica->log.update_owed_until = 0;
 	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
 	    s->replica->log.configured <= a->cluster->meta_index && !note_postpones_update(s->replica, a->applied->stream_config) &&
 	    configure_stream(&s, s->account, a, &why) != 0)
@@ -680,8 +681,15 @@ static enum result
 settle(struct cluster *cl, struct asset *a)
 {
 	struct stream_bypass bypass = js_stream_begin_bypass(stream_of_volatile(a));
-	enum result result = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
+	enum result result;
 
+	if (a->parent == NULL) {
+		result = settle_stream(a);
+	} else { /* the sweep that this change starts waits only for the other consumers' changes */
+		a->parent->unsettled_consumers--;
+		result = settle_consumer(a);
+		a->parent->unsettled_consumers++;
+	}
 	if (result != RESULT_AGAIN)
 		requeue(cl, a, result);
 	js_stream_end_bypass(bypass);

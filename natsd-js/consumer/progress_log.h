@@ -51,6 +51,7 @@ struct consumer_log_status {
 	uint64_t settled_from;
 	/* The log is being replayed, so the consumer's committed progress is not current yet. */
 	bool replaying;
+	bool lags;	       /* committed entries have yet to be applied here */
 	/* `progress` is not reliable yet: the log has still to record where the consumer starts, or
 	 * a change of its filters. */
 	bool provisional;

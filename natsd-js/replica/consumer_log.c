@@ -502,6 +502,7 @@ status(struct js_consumer *c)
 	 * that state into the consumer before the ledger is freed; from then on `followed` is
 	 * false. */
 	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
+	    .lags = r->group.applied.index < MAX(r->group.status.commit, r->group.received),
 	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
 	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0,
 	    .proposed = trails ? r->group.proposed : 0, .confirmed = trails ? r->group.confirmed : 0 });

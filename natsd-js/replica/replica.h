@@ -134,7 +134,9 @@ struct stream_log {
 	/* The last Raft term whose leader logged the stream's configuration in the stream's own log
 	 * (stream_note.c).  0 if this copy takes the configuration from the meta log instead. */
 	uint64_t noted_term;
-	bool owes_update; /* the assignment's configuration waits for this follower's sweep */
+	/* Not 0: the assignment's configuration waits for this follower's sweep.  The log and expiry wait with it,
+	 * but not beyond this monotonic time, which each retry renews. */
+	int64_t update_owed_until;
 	/* The meta log index that goes with the latest configuration in the stream's own Raft log;
 	 * 0 if none.  Until this server has applied the meta log that far, its assignment of the
 	 * stream may be outdated, and consumers restored from a backup may be missing. */

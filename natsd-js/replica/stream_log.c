@@ -351,7 +351,7 @@ has_followed_meta(const struct replica *r)
 {
 	const struct asset *a = asset_of(r);
 
-	return (r->cluster->current && a != NULL && asset_is_settled(a));
+	return (r->cluster->current && a != NULL && asset_is_settled(a) && r->cluster->js->now >= r->log.update_owed_until);
 }
 
 static struct log_status
@@ -379,27 +379,31 @@ withdrawals_changed(struct js_stream *s)
 	replica_changed(s->replica);
 }
 
-/* Until all members have described themselves, a leader that logs no configuration is taken for a nats-server. */
+/* Whether the stream is to keep, or may have kept, messages that no consumer needs. */
 static bool
-has_plain_member(const struct replica *r, const struct asset *a)
+changes_retention(const struct asset *a)
 {
-	if (r->log.noted_term == 0)
-		return (a == NULL || support_may_have_plain_host(a));
-	return (support_plain_host(a) != 0);
+	const struct assignment *as = a->applied;
+
+	return (as != NULL && as->unsupported == NULL &&
+	    (as->stream_config->retention != RETENTION_INTEREST || as->group.desired.origin.retention.n > 0));
 }
 
+/* A leader that logs no configuration is taken for a nats-server, unless all members are known to be natsd. */
 static enum follower_state
 follower_state(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
-	const struct asset *a = asset_of(r);
+	const struct asset *a;
 
-	if (r->group.leading || !has_plain_member(r, a))
+	if (r->log.noted_term != 0 || r->group.leading)
 		return (FOLLOWER_RELIES_ON_LOG);
-	if (a == NULL || !r->cluster->current || sync_is_fetching(r->log.stage) || retention_lacks_consumers(s))
+	if ((a = asset_of(r)) == NULL)
 		return (FOLLOWER_LACKS_CONSUMERS);
-	if (a->unsettled_consumers > 0)
-		return (FOLLOWER_OWES_CHANGES);
+	if (!support_may_have_plain_host(a) || changes_retention(a))
+		return (FOLLOWER_RELIES_ON_LOG);
+	if (!r->cluster->current || a->unsettled_consumers > 0 || sync_is_fetching(r->log.stage) || retention_lacks_consumers(s))
+		return (FOLLOWER_LACKS_CONSUMERS);
 	return (group_is_current(&r->group) ? FOLLOWER_IS_CURRENT : FOLLOWER_CATCHES_UP);
 }
 

@@ -204,12 +204,15 @@ follow_meta_log(struct replica *r)
 	buf_free(&r->log.replayed_config);
 	replica_changed(r);
 	markers_expiry_due(r->stream);
+	task_resume_sweeps(r->stream);
 	replica_unsettle(r);
 }
 
 enum result
 note_before_item(struct replica *r, const struct log_item *item)
 {
+	if (r->stream->js->now < r->log.update_owed_until) /* the leader may have logged the item under the new configuration */
+		return (WAIT_PEER);
 	if (r->log.noted_term == 0 || item->term <= r->log.noted_term || r->duty == DUTY_LEAD)
 		return (RESULT_OK);
 	follow_meta_log(r);
@@ -234,10 +237,11 @@ schedule_consumer_count(struct replica *r)
 bool
 note_postpones_update(struct replica *r, const struct stream_config *config)
 {
-	r->log.owes_update = task_follower_delays_update(r->stream, config);
-	if (r->log.owes_update)
-		replica_due(r, r->stream->js->now + WAIT_LIMIT_NS);
-	return (r->log.owes_update);
+	if (!task_follower_delays_update(r->stream, config))
+		return (false);
+	r->log.update_owed_until = r->stream->js->now + NS_PER_S;
+	replica_due(r, r->stream->js->now + WAIT_LIMIT_NS);
+	return (true);
 }
 
 static void
@@ -245,10 +249,10 @@ retry_update(struct replica *r)
 {
 	const struct asset *a = asset_of(r);
 
-	if (a == NULL || a->applied == NULL || a->applied->unsupported != NULL || !note_postpones_update(r, a->applied->stream_config)) {
-		r->log.owes_update = false;
+	if (a == NULL || a->applied == NULL || a->applied->unsupported != NULL)
+		r->log.update_owed_until = 0;
+	else if (!note_postpones_update(r, a->applied->stream_config))
 		replica_unsettle(r);
-	}
 }
 
 void
@@ -261,7 +265,7 @@ note_tend(struct replica *r)
 	if (r->failure == NULL && is_unfinished(result = note_end_replay(r)))
 		replica_resume(r, result);
 	schedule_consumer_count(r);
-	if (r->log.owes_update)
+	if (r->log.update_owed_until != 0)
 		retry_update(r);
 	if (r->log.noted_term == 0 || r->log.noted_term == g->status.term || group_is_elected(g) ||
 	    !group_is_current(g) || g->applied.index < g->status.commit)
@@ -337,6 +341,9 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 	struct arena memory = ARENA_INIT;
 	enum result result;
 
+	/* A natsd that takes over from a nats-server may have swept its own copy, and will not log those removals. */
+	if (config.n > 0 && task_owes_withdrawal(s) && task_follower_awaits_sweep(s))
+		return (WAIT_STREAM);
 	log_revival_read(r, note);
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
 		if (js_stream_is_busy(s))

@@ -64,12 +64,11 @@ enum log_note {
 	NOTE_MIRRORED	/* the mirror has caught up with the stream that it copies */
 };
 
-/* Who removes a deleted consumer's messages from this copy.  A nats-server logs no such removals, and a natsd that
- * takes over from it may no longer have the messages.  So a follower in a group with one has to do it alone. */
+/* Who removes a deleted consumer's messages from this copy.  A nats-server leader logs no such removals, so its
+ * followers have to do that alone. */
 enum follower_state {
-	FOLLOWER_RELIES_ON_LOG,	  /* all members are natsd, or this is the leader */
-	FOLLOWER_LACKS_CONSUMERS, /* alone, but not yet: it may lack assigned consumers, or is being fetched */
-	FOLLOWER_OWES_CHANGES,	  /* alone; it has yet to delete or update a consumer */
+	FOLLOWER_RELIES_ON_LOG,	  /* the leader is a natsd, which may be this one */
+	FOLLOWER_LACKS_CONSUMERS, /* alone, but not yet: its consumers may differ from those assigned, or it is being fetched */
 	FOLLOWER_CATCHES_UP,	  /* alone; it is applying old entries of the stream's log */
 	FOLLOWER_IS_CURRENT	  /* alone */
 };

@@ -66,11 +66,13 @@ remove_all(struct js_stream *s)
 		(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s }, &why);
 }
 
+/* A follower's sweep is not ordered with the consumer's log, whose unapplied entries may hold a reset. */
 static struct consumer_log_status
 committed_by(struct js_consumer *c)
 {
 	struct consumer_log_status log = c->log->status(c);
 
+	log.replaying |= log.lags && !c->stream->log->status(c->stream).leads;
 	c->stream->retention_waited |= log.provisional || log.replaying;
 	return (log);
 }
@@ -333,7 +335,7 @@ static bool
 is_starting(struct js_consumer *c, bool is_alone)
 {
 	struct js_stream *s = c->stream;
-	struct consumer_log_status log = c->log->status(c);
+	struct consumer_log_status log = committed_by(c);
 	int64_t wall = c->js->wall;
 
 	return (stream_is_replicated(s) &&

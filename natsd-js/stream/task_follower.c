@@ -1,5 +1,5 @@
 /*
- * The sweeps of a follower whose group includes a nats-server.
+ * The sweeps of a follower whose leader is a nats-server.
  *
  * A nats-server does not log the removal of a deleted consumer's backlog: each of its replicas does that alone.  So
  * does such a follower, or it would reach a limit before its leader and evict needed messages.  While it catches up
@@ -27,7 +27,7 @@ task_sweeps_alone(const struct js_stream *s)
 {
 	enum follower_state state = state_of(s);
 
-	return (state != FOLLOWER_RELIES_ON_LOG && state != FOLLOWER_LACKS_CONSUMERS);
+	return (state == FOLLOWER_CATCHES_UP || state == FOLLOWER_IS_CURRENT);
 }
 
 bool
@@ -39,7 +39,7 @@ task_will_sweep_alone(const struct js_stream *s)
 static bool
 may_hold_backlog(struct js_stream *s, enum follower_state state)
 {
-	bool may = state == FOLLOWER_LACKS_CONSUMERS || state == FOLLOWER_OWES_CHANGES ||
+	bool may = state == FOLLOWER_LACKS_CONSUMERS ||
 	    (state != FOLLOWER_RELIES_ON_LOG && (s->background_sweeps.has_withdrawn || task_owes_withdrawal(s)));
 
 	if (!may)
@@ -109,6 +109,6 @@ task_follower_sweep_after(struct js_stream *s, uint64_t seq)
 {
 	enum follower_state state = state_of(s);
 
-	if (state != FOLLOWER_RELIES_ON_LOG && state != FOLLOWER_IS_CURRENT)
+	if (state == FOLLOWER_LACKS_CONSUMERS || state == FOLLOWER_CATCHES_UP)
 		task_postpone_withdrawal(s, seq);
 }

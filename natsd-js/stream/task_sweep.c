@@ -11,8 +11,8 @@
  *
  * Only the leader removes messages, and its followers do not learn when it has finished.  So every replica
  * keeps the sweep of a deleted consumer, and runs it once it leads.  That sweep is part of the replica's
- * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.  Beside a nats-server,
- * followers run it too (task_follower.c).
+ * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.  Under a nats-server
+ * leader, followers run it too (task_follower.c).
  */
 #include "config.h"
 
@@ -293,7 +293,8 @@ task_update_depends_on_sweep(const struct js_stream *s, const struct stream_conf
 	return (c->retention != s->config->retention || c->sealed != s->config->sealed ||
 	    (c->max_msgs > 0 && stream_messages(s->stored) > (uint64_t)c->max_msgs) ||
 	    (c->max_bytes > 0 && stream_bytes(s->stored) > (uint64_t)c->max_bytes) ||
-	    (c->max_msgs_per_subject > 0 && c->max_msgs_per_subject != s->config->max_msgs_per_subject));
+	    (c->max_msgs_per_subject > 0 &&
+	    (s->config->max_msgs_per_subject <= 0 || c->max_msgs_per_subject < s->config->max_msgs_per_subject)));
 }
 
 bool

@@ -9,7 +9,7 @@ import os
 import random
 
 from harness import LONG, SEED, equal, main, test
-from harness.cluster import META, PATIENCE, Cluster, eventually
+from harness.cluster import META, PATIENCE, Cluster, eventually, frozen
 from harness.jetstream import SECOND, becomes, has, in_batch, seqs
 from harness.topology import nats_server
 from harness.web import page
@@ -172,6 +172,63 @@ def a_follower_that_catches_up_evicts_what_its_leader_did():
 		c.js.remove(*range(301, 351))
 		c.recover()
 		has(c.agreed_state(), messages=150, first_seq=151)
+
+
+def while_away(c, node, change):
+	"""The follower's natsd-js stands still, so that it meets all changes at once, in logs that are not in step."""
+	c.elect(c.servers[0], META, "S.C", "S.GONE")
+	c.disturb()
+	with frozen(node, "js"):
+		change()
+	c.recover()
+
+
+@case
+def a_follower_keeps_what_a_widened_consumer_took_over():
+	with cluster() as c:
+		b = Backlog(c)
+		c.js.consumer("HEIR", filter_subject="S.b")
+
+		def hand_over():
+			c.js.consumer("GONE", filter_subject="S.a", ack_wait=3600 * SECOND, max_ack_pending=-1, description="old")
+			c.js.consumer("HEIR", filter_subject="S.*")
+			c.js.api("CONSUMER.DELETE.S.GONE")
+		c.elect(b.leader, "S.HEIR")
+		while_away(c, b.followers[1], hand_over)
+		b.needed = list(range(1, 201))
+		b.check(b.followers[::-1])
+
+
+@case
+def a_follower_keeps_what_a_reset_consumer_needs_again():
+	with cluster() as c:
+		b = Backlog(c)
+		b.set_limit(-1)
+
+		def reset():
+			b.publish(10000)
+			for _ in range(20):
+				for m in c.js.fetch(500):
+					c.js.post(m.reply)
+			c.js.settles(num_ack_pending=100)
+			c.js.api("CONSUMER.RESET.S.C", {"seq": 1})
+			c.js.api("CONSUMER.DELETE.S.GONE")
+		while_away(c, b.followers[1], reset)
+		b.needed = list(range(1, 10201))
+		b.check(b.followers[::-1])
+
+
+@case
+def a_follower_that_missed_a_change_of_policy_keeps_all():
+	with cluster() as c:
+		b = Backlog(c)
+		c.elect(b.leader, META)
+		b.followers[1].finish()
+		b.keep_all()
+		c.js.api("CONSUMER.DELETE.S.GONE")
+		c.recover()
+		b.needed = list(range(1, 201))
+		b.check(b.followers[::-1])
 
 
 class History:
