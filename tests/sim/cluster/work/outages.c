@@ -157,13 +157,14 @@ black_out(struct fault *f)
 
 /*
  * Starts it once under another name, as after a slip in a template.  No request deletes anything.
+ * A new server's store has no name until its natsd-js is ready, and would rightly take the wrong one.
  */
 void
 rename_server(struct fault *f)
 {
 	const char *name = f->server->name;
 
-	if (!claim(f))
+	if (!server_is_ready(f->server) || !claim(f))
 		return;
 	server_stop(f->server);
 	f->server->name = text_of("%s-renamed", f->server->label);
