@@ -58,30 +58,15 @@ host_cancel_restore(struct asset *a)
 	a->restoring = false;
 }
 
-/* Starts a restored consumer from the state in its assignment, as every member does.  A replicated
- * one then forces an early snapshot, so that its Raft log has that state too. */
+/* Starts a restored consumer from the state in its assignment, as every member does.  The ledger stays empty, so that
+ * the first leader of a replicated one logs that state. */
 static void
 take_assigned_state(struct js_consumer *c, const struct assignment *as)
 {
-	struct saved_consumer *saved;
-	struct buf entry = BUF_UNBOUNDED;
-	struct replica *r = c->replica;
-	struct err err;
-
-	saved = must_have(saved_consumer_new(c->name));
-	must(buf_addf(&entry, "{\"config\":%s,\"state\":%s}", as->config.p, as->state.p));
-	if (saved_consumer_read_entry(saved, buf_str(&entry), &err) == 0)
-		ledger_set(&r->ledger, &saved->state, js_clocks(c->js), c->filters_hash);
-	else
-		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
-	consumer_take_ledger(c, &r->ledger);
+	founding_read_assigned(c->replica, as);
+	consumer_take_ledger(c, &c->replica->ledger);
 	consumer_complete_rewrite(c);
-	if (as->group.peers.n > 1)
-		r->group.compaction.entries = UINT32_MAX;
-	else
-		ledger_free(&r->ledger);
-	saved_consumer_free(saved);
-	buf_free(&entry);
+	ledger_free(&c->replica->ledger);
 }
 
 void

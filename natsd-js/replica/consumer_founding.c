@@ -63,6 +63,23 @@ founding_advance(struct replica *r)
 }
 
 void
+founding_read_assigned(struct replica *r, const struct assignment *as)
+{
+	struct js_consumer *c = r->consumer;
+	struct saved_consumer *saved = must_have(saved_consumer_new(c->name));
+	struct buf entry = BUF_UNBOUNDED;
+	struct err err;
+
+	must(buf_addf(&entry, "{\"config\":%s,\"state\":%s}", as->config.p, as->state.p));
+	if (saved_consumer_read_entry(saved, buf_str(&entry), &err) == 0)
+		ledger_set(&r->ledger, &saved->state, js_clocks(c->js), c->filters_hash);
+	else
+		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
+	saved_consumer_free(saved);
+	buf_free(&entry);
+}
+
+void
 founding_track(struct replica *r, const struct position *lost)
 {
 	struct founding *f = r->founding;

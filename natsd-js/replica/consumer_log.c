@@ -429,6 +429,19 @@ apply_item(struct group *g, const struct log_item *item)
 	return (RESULT_OK);
 }
 
+/* A nats-server or an earlier natsd begins a restored consumer's log without a snapshot.  Its items then build on the
+ * state in the assignment.  An update of the assignment drops that state, so this member soon takes a snapshot. */
+static void
+begin_from_assignment(struct replica *r)
+{
+	const struct assignment *as = replica_assignment(r);
+
+	if (as == NULL || as->state.n == 0)
+		return;
+	STEPS_UNIT(founding_read_assigned(r, as));
+	r->group.compaction.entries = UINT32_MAX / 2;
+}
+
 /* Applies a committed item of a consumer's Raft log.  After this server has lost the log, it
  * applies all items again from the start.  The consumer state built from them before (r->ledger)
  * must then be cleared, unless the first item is a snapshot, which replaces it. */
@@ -443,6 +456,8 @@ apply(struct group *g, const struct log_item *item)
 		ledger_free(&r->ledger);
 		r->ledger.replaying = true;
 	}
+	if (item->type == ITEM_NORMAL && !r->ledger.started)
+		begin_from_assignment(r);
 	return (apply_item(g, item));
 }
 

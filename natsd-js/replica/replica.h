@@ -600,9 +600,11 @@ struct founding {
 
 /* founding_advance - builds, in slices, the snapshot with which an existing consumer begins a Raft
  * log (r->founding).
+ * founding_read_assigned - sets the ledger to the state in a restored consumer's assignment.
  * founding_track - records that meanwhile the consumer has dropped this delivery or, with NULL, has
  * moved its position.  Does nothing if no snapshot is being built. */
 enum result founding_advance(struct replica *);
+void founding_read_assigned(struct replica *, const struct assignment *);
 void founding_track(struct replica *, const struct position *);
 void founding_free(struct replica *);
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A server that lacks its copy must not take an old assignment for a new one."""
 
+import json
 import os
 import signal
 import time
@@ -9,9 +10,12 @@ from pathlib import Path
 
 from harness import add, becomes, build_dir, equal, main, true
 from harness.build import need_kill_points, need_no_sanitizer
-from harness.cluster import META, PATIENCE, Cluster, Session, eventually
+from harness.cluster import META, PATIENCE, Cluster, Session, eventually, frozen, next_item
+from harness.jetstream import SECOND
 from harness.operate import reload, under
 from harness.web import page, raftz
+
+ASSIGN_STREAM = 0
 
 
 def case(**options):
@@ -49,6 +53,34 @@ def restore(c, **config):
 def await_all_copies(c):
 	becomes(lambda: [(node.copy_of() or {}).get("messages") for node in c.servers], [5] * 3, PATIENCE)
 	equal(c.js.publish("s.a")["seq"], 6)
+
+
+@case(size=5)
+def a_restored_consumer_keeps_its_deliveries_through_a_restart(c):
+	"""A member that has not received the backup restarts when it has stored the consumer, whose group has no leader yet."""
+	c.js.stream()
+	c.js.consumer(ack_wait=3600 * SECOND)
+	c.js.fill(5)
+	c.js.ack(c.js.fetch(3)[1])
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	for node in c.servers:
+		becomes(node.copy_of, None)
+	log = c.watch("$NRG.AE._meta_", "SYS")
+	end = c.js.upload(*backup)
+	group = json.loads(next_item(log, ASSIGN_STREAM))["group"]
+	nodes = {raftz(node)["SYS"][META]["id"]: node for node in c.servers}
+	member, *others = (nodes[peer] for peer in sorted(group["peers"], key=lambda peer: peer == group["preferred"]))
+	c.elect(member, META)
+	c.disturb()
+	with frozen(others[0], "raft"), frozen(others[1], "raft"):
+		c.js.post(end, reply=c.js.listen().subject)
+		becomes(lambda: member.copy_of("S.C"), {"delivered": 3, "pending": 2}, PATIENCE)
+		member.restart_role("js")
+	c.recover()
+	c.hosts("S.C")
+	c.js.fetch()
+	equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
 
 
 @case()

@@ -335,6 +335,30 @@ def nats_server_as_meta_leader_assigns_the_consumers_that_natsd_restores():
 
 
 @case
+def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries():
+	"""A backup by nats-server has no pending deliveries, so natsd makes it."""
+	with cluster("sdd") as c:
+		c.elect(c.servers[0], META)
+		c.js.stream()
+		c.js.consumer(ack_wait=3600 * SECOND)
+		c.elect(c.servers[1], "S", "S.C")
+		c.js.fill(5)
+		c.js.ack(c.js.fetch(3)[1])
+		backup = c.js.backup()
+		c.js.api("STREAM.DELETE.S")
+		c.js.checked(c.js.restore(*backup))
+		c.hosts("S.C")
+		c.elect(c.servers[0], "S.C")
+		c.js.fetch()
+		c.agreed_state("S.C")
+		for node in c.servers[1:]:
+			node.kill_role("js")
+		c.recover()
+		c.elect(c.servers[1], "S.C")
+		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
+
+
+@case
 def nats_server_passes_over_what_natsd_adds_to_the_logs():
 	with cluster("sdd") as c:
 		for leader in c.servers[:2]:
