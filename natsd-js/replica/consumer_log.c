@@ -241,7 +241,8 @@ copy_ledger(struct replica *r)
 static bool
 needs_snapshot(const struct replica *r)
 {
-	return (r->logging == LOGGING_PARTIAL || (!r->ledger.started && r->consumer->progress.delivered.number != 0));
+	return (r->logging == LOGGING_PARTIAL || r->ledger.is_unlogged ||
+	    (!r->ledger.started && r->consumer->progress.delivered.number != 0));
 }
 
 enum result

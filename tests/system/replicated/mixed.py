@@ -334,27 +334,45 @@ def nats_server_as_meta_leader_assigns_the_consumers_that_natsd_restores():
 		equal(c.agreed_state("S.C", 1), {"delivered": 3, "pending": 2})
 
 
-@case
-def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries():
-	"""A backup by nats-server has no pending deliveries, so natsd makes it."""
-	with cluster("sdd") as c:
-		c.elect(c.servers[0], META)
-		c.js.stream()
-		c.js.consumer(ack_wait=3600 * SECOND)
-		c.elect(c.servers[1], "S", "S.C")
-		c.js.fill(5)
-		c.js.ack(c.js.fetch(3)[1])
-		backup = c.js.backup()
+def restore_under_nats_server(c):
+	"""A backup by nats-server has no pending deliveries, so natsd makes it.  Chance picks the first leader."""
+	peer, ours, _ = c.servers
+	c.elect(peer, META)
+	c.js.stream()
+	c.js.consumer(ack_wait=3600 * SECOND)
+	c.elect(ours, "S", "S.C")
+	c.js.fill(5)
+	c.js.ack(c.js.fetch(3)[1])
+	backup = c.js.backup()
+
+	def is_led_by_peer():
 		c.js.api("STREAM.DELETE.S")
+		for node in c.servers:
+			becomes(node.copy_of, None)
 		c.js.checked(c.js.restore(*backup))
-		c.hosts("S.C")
-		c.elect(c.servers[0], "S.C")
+		return c.hosts("S.C")[0] is peer
+	eventually(is_led_by_peer, "a restore that nats-server leads")
+
+
+@case
+def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_through_a_crash():
+	with cluster("sdd") as c:
+		restore_under_nats_server(c)
 		c.js.fetch()
 		c.agreed_state("S.C")
 		for node in c.servers[1:]:
 			node.kill_role("js")
 		c.recover()
 		c.elect(c.servers[1], "S.C")
+		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
+
+
+@case
+def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_through_an_update():
+	with cluster("sdd") as c:
+		restore_under_nats_server(c)
+		c.js.consumer(ack_wait=3600 * SECOND, description="updated")
+		c.js.fetch()
 		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
 
 
