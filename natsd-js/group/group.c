@@ -329,6 +329,13 @@ group_wake(struct group *g)
 		timer_advance(&g->lane->timers, &g->apply_timer, g->js->now);
 }
 
+enum result
+group_poll(struct group *g)
+{
+	timer_advance(&g->lane->timers, &g->apply_timer, g->js->now + WAIT_POLL_NS);
+	return (WAIT_PEER);
+}
+
 /* The items of an entry that are not applied yet. */
 static struct rd
 rest_of(struct group *g, uint64_t index, struct str items)

@@ -197,6 +197,9 @@ void group_prune(struct jetstream *, struct str kept);
 /* groups_are_open - whether the running natsd-raft has been sent GROUP_OPEN for every group. */
 bool groups_are_open(const struct groups *);
 void group_wake(struct group *);
+
+/* group_poll - the result for an item that waits for something that no event signals.  It is tried again soon. */
+enum result group_poll(struct group *);
 /* group_resume - schedules the applying of committed entries to continue after the given result:
  * for a WAIT_* result, when that event occurs. */
 void group_resume(struct group *, enum result);

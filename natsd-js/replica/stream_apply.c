@@ -56,7 +56,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	p.proposed.m.promised |= p.proposed.skipped;
 	if (from_log && !p.proposed.skipped && (result = task_follower_sweep_before(s, &p.proposed.m)) != RESULT_OK) {
 		publish_end(&p);
-		return (result);
+		return (result == WAIT_PEER ? group_poll(&r->group) : result);
 	}
 	result = publish_propose(&p);
 	replica_fail(r, result == RESULT_ERROR ? p.why.text : NULL);
@@ -320,7 +320,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if ((result = may_remove_now(s, &done.p, &asked)) != RESULT_OK)
 		return (result);
 	if (op == OP_PURGE && removes && done.p.purge.what.keep > 0 && task_follower_awaits_sweep(s))
-		return (WAIT_STREAM);
+		return (group_poll(&r->group));
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");

@@ -212,7 +212,7 @@ enum result
 note_before_item(struct replica *r, const struct log_item *item)
 {
 	if (r->stream->js->now < r->log.update_owed_until) /* the leader may have logged the item under the new configuration */
-		return (WAIT_PEER);
+		return (group_poll(&r->group));
 	if (r->log.noted_term == 0 || item->term <= r->log.noted_term || r->duty == DUTY_LEAD)
 		return (RESULT_OK);
 	follow_meta_log(r);
@@ -343,7 +343,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 
 	/* A natsd that takes over from a nats-server may have swept its own copy, and will not log those removals. */
 	if (config.n > 0 && task_owes_withdrawal(s) && task_follower_awaits_sweep(s))
-		return (WAIT_STREAM);
+		return (group_poll(&r->group));
 	log_revival_read(r, note);
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
 		if (js_stream_is_busy(s))

@@ -459,6 +459,7 @@ block_first(struct js_stream *s)
 	if (s->newest_task == t)
 		s->newest_task = NULL;
 	task_drop_progress(t);
+	t->began_alone = false;
 	js_signal(s->js, WAIT_STREAM);
 	s->unblock_timer.fire = on_unblock;
 	timer_advance(&s->lane->background, &s->unblock_timer, s->js->now + BLOCKED_NS);

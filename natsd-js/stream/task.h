@@ -72,7 +72,7 @@ bool task_sweep_delays_update(const struct js_stream *, const struct stream_conf
  * task_follower_sweep_before - a logged message is to be stored.  If it would reach a limit, runs the sweeps first.
  *	Any result but RESULT_OK is unfinished.
  * task_follower_sweep_after - it has been stored.
- * task_follower_awaits_sweep - a change that counts the stream's messages has to wait with WAIT_STREAM.
+ * task_follower_awaits_sweep - a change that counts the stream's messages has to wait.  No event signals the end.
  * task_follower_delays_update - so has this configuration.
  */
 enum result task_follower_sweep_before(struct js_stream *, const struct store_message *);

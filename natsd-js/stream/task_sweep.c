@@ -27,12 +27,20 @@
 #define SHORT_BACKLOG 100000u
 /* Limits wait this long for a suspended sweep.  Each new consumer of a replicated stream suspends it briefly. */
 #define SUSPENSION_NS (4 * NS_PER_S)
+/* A follower's sweep keeps its stream busy this long for a consumer that has entries to apply. */
+#define ALONE_WAIT_NS (250 * NS_PER_MS)
 
 /* Whether the sweep removes what a consumer has given up: it was deleted, updated or reset. */
 static bool
 is_withdrawal(const struct task *t)
 {
 	return (t->kind == TASK_SWEEP_UNWANTED && !t->is_review);
+}
+
+static bool
+goes_on_alone(const struct js_stream *s, const struct task *t)
+{
+	return (t->began_alone && !s->log->status(s).leads);
 }
 
 static bool
@@ -51,7 +59,7 @@ examine(struct js_stream *s, struct task *t, struct err *err)
 
 	if (t->sweep.search == NULL)
 		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
-	t->sweep.is_alone = task_sweeps_alone(s);
+	t->sweep.is_alone = goes_on_alone(s, t) || task_sweeps_alone(s);
 	r = retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
 	    t->kind == TASK_SWEEP_UNWANTED, err);
 	if (s->log->status(s).proposed <= proposed)
@@ -306,11 +314,13 @@ task_sweep_delays_update(const struct js_stream *s, const struct stream_config *
 /* ---- the queue of tasks ---- */
 
 /* A follower that sweeps alone must finish before it creates the next consumer, which would seem to need the backlog.
- * It cannot wait for a consumer to start while it is busy. */
+ * It waits only briefly for a consumer's log, since no consumer can start while it is busy. */
 static bool
 belongs_in_background(const struct js_stream *s, const struct task *t, enum result r)
 {
-	return (t->is_review || (stream_is_replicated(s) && (!t->sweep.is_alone || r == WAIT_PEER)) || (t->kind == TASK_SWEEP_UNWANTED &&
+	bool gives_up = r == WAIT_PEER && t->queued_at != 0 && s->js->now > t->queued_at + ALONE_WAIT_NS;
+
+	return (t->is_review || (stream_is_replicated(s) && (!t->sweep.is_alone || gives_up)) || (t->kind == TASK_SWEEP_UNWANTED &&
 	    stream_messages(s->stored) > SHORT_BACKLOG && stream_last_seq(s->stored) > t->seq + SHORT_BACKLOG));
 }
 
@@ -320,8 +330,10 @@ task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 	uint64_t from = t->seq;
 	enum result r;
 
-	if (!is_withdrawal(t) || !is_suspended(s)) {
+	if (!is_withdrawal(t) || goes_on_alone(s, t) || !is_suspended(s)) {
 		r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
+		if (r == WAIT_PEER && t->sweep.is_alone && t->queued_at != 0)
+			timer_advance(&s->lane->background, &s->task_timer, s->js->now + WAIT_POLL_NS);
 		if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t, r))
 			return (r);
 	}
@@ -356,7 +368,7 @@ void
 task_sweep(struct js_stream *s, struct filter filter, uint64_t from, bool unwanted)
 {
 	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .filter = filter,
-	    .seq = from });
+	    .seq = from, .began_alone = unwanted && task_sweeps_alone(s) });
 }
 
 void

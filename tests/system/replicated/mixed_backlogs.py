@@ -155,8 +155,7 @@ def a_new_consumer_and_a_new_policy_do_not_keep_the_backlog():
 	with cluster() as c:
 		for name, action in ("AGAIN", Backlog.add_a_consumer), ("POLICY", Backlog.keep_all):
 			b = Backlog(c, name, count=2000)
-			c.js.api(f"CONSUMER.DELETE.{name}.GONE")
-			c.js.reaches(name, b.count)
+			b.withdraw()
 			action(b)
 			b.publish()
 			has(c.agreed_state(name), messages=len(b.needed), first_seq=1)
