@@ -332,7 +332,7 @@ group_wake(struct group *g)
 enum result
 group_poll(struct group *g)
 {
-	timer_advance(&g->lane->timers, &g->apply_timer, g->js->now + WAIT_POLL_NS);
+	g->polls = true;
 	return (WAIT_PEER);
 }
 
@@ -421,6 +421,9 @@ on_apply(struct timer *t)
 	enum result applied = apply_committed(g);
 
 	timer_stop(&g->lane->timers, t);
+	if (g->polls)
+		timer_advance(&g->lane->timers, t, g->js->now + WAIT_POLL_NS);
+	g->polls = false;
 	group_resume(g, applied);
 	group_resume(g, group_release_output(g));
 	if (g->credit >= GROUP_CREDIT_BYTES) {

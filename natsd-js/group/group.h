@@ -137,6 +137,7 @@ struct group {
 	 * yet. */
 	size_t item_offset;
 	uint64_t received, credit;
+	bool polls; /* the item that was just tried has called group_poll */
 	struct timer apply_timer;
 	int64_t trim_at; /* when `committed` and `pending` next release spare memory */
 
