@@ -130,6 +130,7 @@ struct group {
 	bool sending;	  /* proposals are passed on to natsd-raft, not just kept in `pending` */
 	/* The log item being applied is this server's own oldest proposal in `pending`. */
 	bool next_is_own;
+	bool polls; /* the item that was just tried has called group_poll */
 
 	struct fifo committed; /* entries to be applied: index u64, term u64, items str32 */
 	struct buf pieces;     /* the parts received so far of an entry that spans several frames */
@@ -137,7 +138,6 @@ struct group {
 	 * yet. */
 	size_t item_offset;
 	uint64_t received, credit;
-	bool polls; /* the item that was just tried has called group_poll */
 	struct timer apply_timer;
 	int64_t trim_at; /* when `committed` and `pending` next release spare memory */
 
