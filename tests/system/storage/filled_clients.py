@@ -34,6 +34,7 @@ class Clients:
 		self.streams, self.deleted = [], []
 		self.leaders = {}  # by stream: who led at the last look, and since when
 		self.received = {}  # by stream: the time of its last publish to a full disk
+		self.observed = {}  # by stream: when the last look at it began
 		self.full_below = max(8 * MIB, self.plan.scale // 3)  # free bytes; natsd may keep a margin
 
 	def js(self, stream):
@@ -86,9 +87,10 @@ class Clients:
 
 	def observe(self, stream, keep=None, no_eviction="it receives no publish"):
 		"""The info of a cluster may be behind, and acknowledged messages may go between two requests.  Only then does a
-		mismatch get time to end."""
-		if self.site.cluster and time.monotonic() < self.received.get(stream, 0) + seconds(RECEIVING_S):
+		mismatch get time to end.  An eviction that shows now may have happened at any time since the last look."""
+		if self.site.cluster and stream in self.received and self.observed[stream] < self.received[stream] + seconds(RECEIVING_S):
 			no_eviction = None
+		self.observed[stream] = time.monotonic()
 		end, gone = time.monotonic() + seconds(5), set()
 		while True:
 			info = self.info(stream)
