@@ -279,6 +279,14 @@ task_owes_withdrawal(const struct js_stream *s)
 	return (false);
 }
 
+/* After a restart or an election this server may still apply deletions that are older than the waiting requests. */
+static bool
+came_after(const struct js_stream *s, const struct task *t, const struct request *rq)
+{
+	return (rq != NULL && rq->parked_at != 0 && rq->parked_at < t->queued_at &&
+	    t->queued_at > s->log->status(s).leader_changed_at + SUSPENSION_NS);
+}
+
 enum result
 task_sweep_precedes_limits(const struct js_stream *s, const struct request *rq)
 {
@@ -286,7 +294,7 @@ task_sweep_precedes_limits(const struct js_stream *s, const struct request *rq)
 	const struct task *t;
 
 	STAILQ_FOREACH(t, &s->background_sweeps.list, link) {
-		if (!is_withdrawal(t) || (rq != NULL && rq->parked_at != 0 && rq->parked_at < t->queued_at))
+		if (!is_withdrawal(t) || came_after(s, t, rq))
 			continue;
 		if (!s->log->status(s).leads || (until != 0 && s->js->now >= until))
 			break;
