@@ -2,7 +2,8 @@
  * A consumer that gains a log begins it with a snapshot of its state, which is prepared in slices.  It serves
  * nobody meanwhile, but its messages may go.  Those changes are noted, and logged behind the snapshot.
  *
- * If all members have lost the log, the snapshot is made of the ledger that this one still has.
+ * If all members have lost the log, the snapshot is made of the ledger that this one still has.  So is that of
+ * a restored consumer, whose ledger comes from its assignment.
  */
 #include "config.h"
 

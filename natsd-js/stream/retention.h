@@ -21,7 +21,8 @@ void retention_release(struct js_stream *, uint64_t seq);
 void retention_delivered(struct js_stream *, const struct progress *, uint64_t from);
 
 /*
- * Only the leader of a replicated stream removes, by what its consumers' logs have committed.
+ * Only the leader of a replicated stream removes, by what its consumers' logs have committed.  The exception is
+ * the sweep of a follower whose leader is a nats-server (sweep_progress.is_alone).
  * retention_remove - proposes that, or removes the message of a stream without a log.
  * retention_arrived - the leader has stored a message, with which consumers may have finished.
  * retention_review - it may have missed removals.

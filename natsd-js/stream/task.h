@@ -60,8 +60,8 @@ void task_drop_sweeps(struct js_stream *);
  *
  * task_sweep_precedes_limits - WAIT_STREAM: there is such a sweep.  RESULT_ERROR: a disk fault stops it.
  *	RESULT_OK: there is none that this server may run.  The request, if any, does not wait for sweeps
- *	that are queued after it, so that many deletions cannot hold it up for ever.  It does in the first
- *	seconds of a leadership.
+ *	that are queued after it, so that many deletions cannot hold it up for ever.  Only sweeps from
+ *	the first seconds of a leadership hold up older requests too.
  * task_sweep_delays_update - there is one, and this configuration may remove messages, or forbids that.
  */
 enum result task_sweep_precedes_limits(const struct js_stream *, const struct request *);

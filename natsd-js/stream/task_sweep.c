@@ -12,7 +12,7 @@
  * Only the leader removes messages, and its followers do not learn when it has finished.  So every replica
  * keeps the sweep of a deleted consumer, and runs it once it leads.  That sweep is part of the replica's
  * cluster state: a copy that leaves its cluster may lack consumers, and must not run it.  Under a nats-server
- * leader, followers run it too (task_follower.c).
+ * leader, followers run it too (task_follower.c), and keep the stream busy for a short backlog.
  */
 #include "config.h"
 
