@@ -70,7 +70,7 @@ another_can_lead(const struct replica *r, bool even_unreconciled)
 	PEERS_FOREACH(id, &others) {
 		struct fitness_report report = fitness_of_peer(asset_of(r), id);
 
-		if (report.state < FITNESS_LOG_FAILS && (even_unreconciled || !report.unreconciled))
+		if (report.state < FITNESS_LOG_FAILS && (even_unreconciled || !report.unreconciled) && !replica_has_dropped(r, id))
 			return (true);
 	}
 	return (false);
@@ -389,7 +389,7 @@ is_outranked(const struct replica *r)
 		return (false);
 	others = others_in_contact(r);
 	PEERS_FOREACH(id, &others)
-		if (has_better_copy(copy, id))
+		if (has_better_copy(copy, id) && !replica_has_dropped(copy, id))
 			return (true);
 	return (r->group.peer_count == 0);
 }

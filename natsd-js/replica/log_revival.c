@@ -76,16 +76,6 @@ is_late(const struct group *g, const struct roll_call *call)
 	return (g->js->now >= MAX(g->leader_changed_at, call->began_at) + PATIENCE_NS);
 }
 
-/* Whether the stream's assignment has dropped server `id`, which a reopened log may still list as a
- * member.  Such a server answers no poll, and keeps its copy until the leader has all its messages. */
-static bool
-is_unassigned(const struct replica *r, uint64_t id)
-{
-	const struct assignment *as = replica_assignment(r);
-
-	return (r->cluster->current && as != NULL && !peers_has(&as->group.peers, id));
-}
-
 /* A running natsd that has yet to say what it holds, or 0.  If the election has shown that a majority
  * lost its log, any assigned member may hold the only copy, and is awaited for as long as it runs. */
 static uint64_t
@@ -97,7 +87,8 @@ awaited_peer(const struct replica *r, const struct roll_call *call)
 	if (is_late(g, call) && (g->status.state & GROUP_ELECTED_IN_DOUBT) == 0)
 		return (0);
 	PEERS_FOREACH(id, &awaited)
-		if (!peers_has(&call->present, id) && !node_of(r->cluster, id)->plain && !(is_late(g, call) && is_unassigned(r, id)))
+		if (!peers_has(&call->present, id) && !node_of(r->cluster, id)->plain &&
+		    !(is_late(g, call) && replica_has_dropped(r, id)))
 			return (id);
 	return (0);
 }

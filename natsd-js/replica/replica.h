@@ -397,6 +397,9 @@ struct replica *asset_replica(const struct asset *);
 enum result replica_assign(struct replica *, const struct assignment *, bool created);
 /* replica_assignment - the replica's committed assignment, or NULL. */
 const struct assignment *replica_assignment(const struct replica *);
+/* replica_has_dropped - whether the assignment has dropped a server that the Raft log may still list as a member.
+ * That server still votes, but it never leads, reports no health and answers no poll. */
+bool replica_has_dropped(const struct replica *, uint64_t peer);
 /* replica_unsettle - queues the replica to be matched to its assignment again. */
 void replica_unsettle(struct replica *);
 

@@ -34,6 +34,14 @@ replica_set_tenure(struct replica *r, enum tenure tenure)
 }
 
 bool
+replica_has_dropped(const struct replica *r, uint64_t peer)
+{
+	const struct assignment *as = replica_assignment(r);
+
+	return (r->cluster->current && as != NULL && !peers_has(&as->group.peers, peer));
+}
+
+bool
 replica_may_set_aside(const struct replica *r)
 {
 	return (r->consumer == NULL && r->stream->lane->index == STORAGE_FILE && r->stream->offline == NULL &&

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What the replicated log of a stream holds, and when it is compacted."""
 
+import contextlib
 import json
 import shutil
 import struct
@@ -10,7 +11,7 @@ from harness.cluster import META, PATIENCE, Cluster, Shared, entry_items, eventu
 from harness.operate import reload
 from harness.web import raftz
 
-ITEM_NORMAL, ITEM_REMOVE_PEER, OP_MESSAGE, OP_UPDATE_STREAM, OP_DELETE_RANGE = 0, 4, 4, 11, 15
+ITEM_NORMAL, ITEM_REMOVE_PEER, ITEM_SNAPSHOT, OP_MESSAGE, OP_UPDATE_STREAM, OP_DELETE_RANGE = 0, 4, 6, 4, 11, 15
 shared = Shared(volatile=True)
 case = shared.case
 
@@ -197,12 +198,18 @@ def a_member_that_loses_its_log_twice_stays_in_doubt(c):
 	becomes(lambda: c.agreed_messages().get(2), "acknowledged")
 
 
-def scale_down_until_the_removal(c, other):
-	"""The leader reports a removal 50 ms after its commit.  A crash that comes later must end the same way."""
-	log = c.watch("$NRG.AE." + c.group("S")["raft_group"], "SYS", on=other)
+def scale_down(c, log):
+	"""Returns the append that removes a member."""
 	c.js.send_request("$JS.API.STREAM.UPDATE.S", c.js.api("STREAM.INFO.S")["config"] | {"num_replicas": 1})
 	while ITEM_REMOVE_PEER not in dict(entry_items(entry := next_append(log))):
 		pass
+	return entry
+
+
+def scale_down_until_the_removal(c, other):
+	"""The leader reports a removal 50 ms after its commit.  A crash that comes later must end the same way."""
+	log = c.watch("$NRG.AE." + c.group("S")["raft_group"], "SYS", on=other)
+	entry = scale_down(c, log)
 	while positions(next_append(log))[0] <= positions(entry)[1]:
 		pass
 
@@ -255,6 +262,48 @@ def a_new_log_does_not_wait_for_a_member_that_has_lost_its_assignment(c):
 	equal(c.hosts(count=1), [leader])
 	c.js.store("s.a")
 	equal(c.js.state()["messages"], 4)
+
+
+def has_snapshot(log):
+	"""Among the entries that are appended until the log pauses."""
+	return sum(ITEM_SNAPSHOT in dict(entry_items(m.payload)) for m in iter(lambda: log.js.poll(log, 0.2), None)) > 0
+
+
+@test(server=False, natsd_only=True)
+def a_catch_up_ends_when_its_only_source_has_lost_its_assignment():
+	"""After the crash the two natsd-js take turns, so that the assignment is committed between the other member's snapshot
+	and the request for its messages.  The other member still votes, but must not pass for one that could lead."""
+	with Cluster(size=5) as c, contextlib.ExitStack() as stalls:
+		c.js.stream(storage="memory", num_replicas=2)
+		c.js.fill(3)
+		leader, other = c.hosts(count=2)
+		third, *rest = c.others(leader, other)
+		c.elect(leader, META)
+		for node in rest:  # the meta log now needs the third server
+			node.finish()
+		subjects = "$NRG.AE." + META, "$NRG.AE." + c.group("S")["raft_group"], "$JSC.TOMBSTONE"
+		meta_log, log, inquiries = (c.watch(subject, "SYS", on=other) for subject in subjects)
+		scale_down(c, log)
+		stalls.enter_context(frozen(third, "raft"))
+		while len(json.loads(next_item(meta_log, OP_UPDATE_STREAM))["group"]["peers"]) > 1:
+			pass
+		leader.crash()
+		has_snapshot(log)
+		resume_other = stalls.enter_context(frozen(other, "js"))
+		c.start(leader)
+		for _ in range(25):  # no snapshot comes if a slow machine has committed the assignment before the crash
+			eventually(lambda: any(raftz(leader).values()), "the reopened logs")
+			with frozen(leader, "js"):
+				resume_other()
+				if has_snapshot(log):
+					stalls.close()
+					true(inquiries.js.poll(inquiries, PATIENCE), "the other member asks whether its copy has moved")
+					break
+				resume_other = stalls.enter_context(frozen(other, "js"))
+		stalls.close()
+		c.recover()
+		equal(c.hosts(count=1), [leader])
+		c.js.store("s.a")
 
 
 shared.main()
