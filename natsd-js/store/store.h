@@ -597,7 +597,8 @@ bool stream_misses_limit(const struct stream *);
  *	yes.  To what it says no, because a marker takes its place or others have to agree first,
  *	it is not asked again for EXPIRE_AGAIN_NS as long as it is `last`: no other message has its subject.
  *	Others go when they are due.
- *	If it is unfinished, a submit comes before the next call.
+ *	If it is unfinished, a submit comes before the next call.  That call continues the same pass, and leaves
+ *	messages that have become due behind its position to the next pass.
  * A clock that was set forward expires nothing until that has stood for a while (common/base/clock_guard.h).
  * store_see_clock - with each turn, so that the store knows which times a jump has skipped.
  */

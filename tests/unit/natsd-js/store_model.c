@@ -353,7 +353,10 @@ expire(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	age = seed_below(seed, 2) == 0 ? age : 0;
 	stream_max_age(s, age, now);
 	stream_tell(s, told, ms);
-	result = stream_expire(s, now, may, ms, NULL);
+	result = ms->is_expiring ? stream_expire(s, now, may, ms, NULL) : RESULT_OK; /* ends the earlier pass */
+	if (result == RESULT_OK)
+		result = stream_expire(s, now, may, ms, NULL);
+	ms->is_expiring = is_unfinished(result);
 	stream_tell(s, told_asked, ms);
 	for (uint64_t seq = 1; seq <= ms->last && result == RESULT_OK; seq++) {
 		const struct model_message *m = &ms->messages[seq];

@@ -33,6 +33,7 @@ struct model_id {
 
 struct model_stream {
 	bool here;
+	bool is_expiring; /* the last stream_expire was unfinished */
 	uint32_t life; /* which incarnation */
 	uint64_t last;
 	int64_t last_time;
