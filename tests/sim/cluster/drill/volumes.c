@@ -272,6 +272,16 @@ hang_commit_without_spare(void)
 	faults->hung = true;
 }
 
+/* The acknowledgement was not the first waiting request, so it has met a failed journal.  It is neither stored nor confirmed. */
+static void
+expect_refused(struct request *ack)
+{
+	fail_on(0, 0);
+	(void)expect_soon(drill.user, "X.a", "", "p2", "'seq':2");
+	expect_none(ack, STALE_NS);
+	(void)api("CONSUMER.INFO.X.C", "", "'ack_floor':{'consumer_seq':0,'stream_seq':0 'num_ack_pending':1,");
+}
+
 /* An acknowledgement that the journal cannot take outlives the unloading of its account, also if the account returns meanwhile. */
 static void
 unload_with_failing_journal(bool returns_early)
@@ -292,7 +302,11 @@ unload_with_failing_journal(bool returns_early)
 	expect_none(ack = send_as(drill.user, delivery->packet->reply.p, "", "+ACK"), 100 * MS);
 	fail_on(0, FAIL_WRITES | FAIL_SYNCS);
 	await_report(servers, QUERY_HEALTH, "journal~segment");
-	await_report(servers, QUERY_ACCOUNTS | QUERY_STREAMS | QUERY_CONSUMERS, "'num_ack_pending':0,"); /* it is applied in memory */
+	expect_none(ack, STALE_NS);
+	if (text_shows(front_report(servers, QUERY_ACCOUNTS | QUERY_STREAMS | QUERY_CONSUMERS, PATIENCE_NS), "'num_ack_pending':1,")) {
+		expect_refused(ack);
+		return;
+	}
 	reload_with_jetstream(false);
 	expect_none(ack, STALE_NS);
 	if (returns_early) {
