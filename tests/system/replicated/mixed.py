@@ -6,6 +6,7 @@ Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 
 import contextlib
 import os
+import shutil
 
 from harness import Skip, equal, main, need_long, server_binary, test, true
 from harness.cluster import META, Cluster, Session, eventually
@@ -362,6 +363,19 @@ def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_through_a_cr
 		c.agreed_state("S.C")
 		for node in c.servers[1:]:
 			node.kill_role("js")
+		c.recover()
+		c.elect(c.servers[1], "S.C")
+		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
+
+
+@case
+def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_through_the_loss_of_a_log():
+	with cluster("sdd") as c:
+		restore_under_nats_server(c)
+		c.js.fetch()
+		c.agreed_state("S.C")
+		c.servers[1].finish()
+		shutil.rmtree(c.servers[1].data / "natsd-raft")
 		c.recover()
 		c.elect(c.servers[1], "S.C")
 		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
