@@ -23,7 +23,6 @@
 
 #define TIMER_NEVER INT64_MAX
 #define WAIT_LIMIT_NS (100 * NS_PER_MS)
-#define WAIT_POLL_NS (10 * NS_PER_MS) /* between the attempts of a short wait that may end without an event */
 /* The most timers that one WAIT_ROOM or WAIT_PEER event wakes at once; the rest are delayed. */
 #define CROWD_SIZE 16u
 /* When an event wakes more than CROWD_SIZE timers, the rest fire this much later. */

@@ -25,6 +25,7 @@
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
 #define RETRY_NS NS_PER_S
+#define POLL_NS (10 * NS_PER_MS) /* between the attempts of an item that has called group_poll */
 
 static void on_apply(struct timer *), on_compaction(struct timer *);
 
@@ -422,7 +423,7 @@ on_apply(struct timer *t)
 
 	timer_stop(&g->lane->timers, t);
 	if (g->polls)
-		timer_advance(&g->lane->timers, t, g->js->now + WAIT_POLL_NS);
+		timer_advance(&g->lane->timers, t, g->js->now + POLL_NS);
 	g->polls = false;
 	group_resume(g, applied);
 	group_resume(g, group_release_output(g));

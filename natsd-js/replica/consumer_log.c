@@ -10,6 +10,7 @@
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 #define EXPIRY_ATTEMPTS 3u
 #define LOSS_STEPS 4u
@@ -400,6 +401,7 @@ apply_item(struct group *g, const struct log_item *item)
 	enum result result = RESULT_OK;
 
 	consumer_at_work(r->consumer, WORK_APPLY);
+	task_follower_consumer_changes(r->stream);
 	r->consumer->shown_changes += r->consumer->standby;
 	if (r->departure == DEPARTURE_HAS_LEDGER)
 		r->departure = DEPARTURE_DRAINING;

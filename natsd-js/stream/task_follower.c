@@ -36,6 +36,15 @@ task_will_sweep_alone(const struct js_stream *s)
 	return (state_of(s) == FOLLOWER_LACKS_CONSUMERS);
 }
 
+void
+task_follower_consumer_changes(struct js_stream *s)
+{
+	struct task *t;
+
+	STAILQ_FOREACH(t, &s->tasks, link)
+		t->began_alone = false;
+}
+
 static bool
 may_hold_backlog(struct js_stream *s, enum follower_state state)
 {

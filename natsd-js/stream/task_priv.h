@@ -24,8 +24,8 @@ struct task {
 	uint64_t purged;
 	bool overtakes; /* it joins the queue at its head; not stored */
 	bool is_review; /* a sweep of task_sweep_review; not stored */
-	/* A follower knew all consumers when it queued this sweep, which keeps the stream busy.  So changes that arrive
-	 * later do not suspend it: they came after the leader's sweep too.  Not stored. */
+	/* A follower knew all consumers when it queued this sweep, and none of their states has changed since.  So
+	 * assignments that arrive later do not suspend it: they came after the leader's sweep too.  Not stored. */
 	bool began_alone;
 	bool has_failed; /* a disk fault has stopped the last slice of this background sweep; not stored */
 	struct purge_followers followers; /* once a purge has removed its messages */

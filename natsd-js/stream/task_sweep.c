@@ -27,8 +27,6 @@
 #define SHORT_BACKLOG 100000u
 /* Limits wait this long for a suspended sweep.  Each new consumer of a replicated stream suspends it briefly. */
 #define SUSPENSION_NS (4 * NS_PER_S)
-/* A follower's sweep keeps its stream busy this long for a consumer that has entries to apply. */
-#define ALONE_WAIT_NS (250 * NS_PER_MS)
 
 /* Whether the sweep removes what a consumer has given up: it was deleted, updated or reset. */
 static bool
@@ -322,13 +320,11 @@ task_sweep_delays_update(const struct js_stream *s, const struct stream_config *
 /* ---- the queue of tasks ---- */
 
 /* A follower that sweeps alone must finish before it creates the next consumer, which would seem to need the backlog.
- * It waits only briefly for a consumer's log, since no consumer can start while it is busy. */
+ * It cannot wait for a consumer to start while it is busy. */
 static bool
 belongs_in_background(const struct js_stream *s, const struct task *t, enum result r)
 {
-	bool gives_up = r == WAIT_PEER && t->queued_at != 0 && s->js->now > t->queued_at + ALONE_WAIT_NS;
-
-	return (t->is_review || (stream_is_replicated(s) && (!t->sweep.is_alone || gives_up)) || (t->kind == TASK_SWEEP_UNWANTED &&
+	return (t->is_review || (stream_is_replicated(s) && (!t->sweep.is_alone || r == WAIT_PEER)) || (t->kind == TASK_SWEEP_UNWANTED &&
 	    stream_messages(s->stored) > SHORT_BACKLOG && stream_last_seq(s->stored) > t->seq + SHORT_BACKLOG));
 }
 
@@ -340,8 +336,6 @@ task_sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 
 	if (!is_withdrawal(t) || goes_on_alone(s, t) || !is_suspended(s)) {
 		r = t->sweep.asking == NULL && awaits_removals(s) ? WAIT_PEER : examine(s, t, err);
-		if (r == WAIT_PEER && t->sweep.is_alone && t->queued_at != 0)
-			timer_advance(&s->lane->background, &s->task_timer, s->js->now + WAIT_POLL_NS);
 		if (!is_unfinished(r) || is_amid_inquiry(t, from, r) || !belongs_in_background(s, t, r))
 			return (r);
 	}

@@ -7,8 +7,9 @@ $NATSD_SEED names the first history, and $NATSD_SEEDS says how many run.
 
 import os
 import random
+from pathlib import Path
 
-from harness import LONG, SEED, equal, main, test
+from harness import LONG, SEED, equal, main, test, wait_until
 from harness.cluster import META, PATIENCE, Cluster, eventually, frozen
 from harness.jetstream import SECOND, becomes, has, in_batch, seqs
 from harness.topology import nats_server
@@ -215,6 +216,42 @@ def a_follower_keeps_what_a_reset_consumer_needs_again():
 		while_away(c, b.followers[1], reset)
 		b.needed = list(range(1, 10201))
 		b.check(b.followers[::-1])
+
+
+def cpu_ns(pid):
+	return int(Path(f"/proc/{pid}/schedstat").read_text().split()[0])
+
+
+@case
+def a_follower_that_pauses_in_its_sweep_keeps_what_a_new_consumer_needs():
+	"""It then meets the new consumer's assignment together with acknowledgements that came after it."""
+	with Cluster(binaries=[nats_server(), nats_server(), None]) as c:
+		leader, _, follower = c.servers
+		eventually(lambda: "error" not in c.js.try_stream(retention="interest"), "a placement")
+		c.js.consumer("GONE")
+		c.js.consumer(filter_subject="s.a", ack_policy="all", max_ack_pending=-1, ack_wait=3600 * SECOND)
+		c.elect(leader, META, "S", "S.GONE", "S.C")
+		for _ in range(9):
+			c.js.fill(10000, "s.b")
+		c.js.fill(100)
+		last = c.js.fetch(100)[-1]
+		c.agreed_state()
+		c.agreed_state("S.C")
+		c.disturb()
+		js = follower.role("js")
+		in_sweep = cpu_ns(js) + 10_000_000  # a request would take too long to show it
+		deletion = c.js.send_request("$JS.API.CONSUMER.DELETE.S.GONE")
+		wait_until(lambda: cpu_ns(js) > in_sweep, "the follower's sweep", PATIENCE, every=0.0005)
+		with frozen(follower, "js"):
+			deletion(PATIENCE)
+			c.js.consumer("NEW", filter_subject="s.a")
+			c.js.ack(last)
+			becomes(lambda: c.servers[1].copy_of("S.C")["pending"], 0)
+		c.recover()
+		eventually(lambda: follower.copy_of()["messages"] <= 100, "the end of the sweep")
+		c.elect(follower, "S", "S.NEW")
+		equal(c.js.state()["messages"], 100)
+		equal(len(c.js.fetch(100, "NEW")), 100)
 
 
 @case
