@@ -215,6 +215,7 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	s->retention_waited |= stream_is_replicated(s) && s->config->retention == RETENTION_INTEREST;
 	if (s->config->retention != RETENTION_INTEREST)
 		return;
+	task_follower_consumer_changes(s);
 	if (s->consumers.count == 0 && may_remove(s))
 		remove_all(s);
 	else if (n == 0)

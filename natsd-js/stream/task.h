@@ -75,8 +75,8 @@ bool task_sweep_delays_update(const struct js_stream *, const struct stream_conf
  * task_follower_sweep_after - it has been stored.
  * task_follower_awaits_sweep - a change that counts the stream's messages has to wait.  No event signals the end.
  * task_follower_delays_update - so has this configuration.
- * task_follower_consumer_changes - an item of a consumer's log is to be applied.  It may acknowledge messages that a
- *	newer consumer needs, so a queued sweep waits for pending assignments again.
+ * task_follower_consumer_changes - a consumer is deleted, or applies an item of its log.  It may give up messages that
+ *	a newer consumer needs, so the queued sweeps wait for pending assignments again.
  */
 enum result task_follower_sweep_before(struct js_stream *, const struct store_message *);
 void task_follower_consumer_changes(struct js_stream *);
