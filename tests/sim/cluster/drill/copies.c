@@ -295,6 +295,7 @@ leave_learner_with_only_copy(void)
 	while (second == leader || second == learner || second == first)
 		second++;
 	restart_with_slow_fetch(first, leader);
+	delay_route(leader, first, 800 * MS); /* or it could finish during an election of the meta leader */
 	restart_with_slow_fetch(second, leader);
 	delay_route(leader, learner, 10 * MS);
 	update("X", "'storage':'memory','num_replicas':4", "");
