@@ -140,10 +140,11 @@ class Dialled(RawLink):
 
 
 def reserved_port():
-	"""A socket whose port refuses connections, and is given to no other test.  A listener may still ask for it by number."""
+	"""A socket whose port refuses connections, and is given to no other test.  A listener may still ask for it by number.
+	It is bound to all addresses, since servers listen on other loopback addresses too; it never listens itself."""
 	reservation = socket.socket()
 	reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-	reservation.bind(("127.0.0.1", 0))
+	reservation.bind(("", 0))
 	return reservation
 
 
