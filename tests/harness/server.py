@@ -7,6 +7,7 @@ import glob
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -153,7 +154,8 @@ class Server:
 		self.port = int(ports["nats"][0].rsplit(":", 1)[1])
 		if "monitoring" in ports:
 			self.http = int(ports["monitoring"][0].rsplit(":", 1)[1])
-		self.wait_log("Server is ready")
+		line = re.compile(rf"\[{self.pid}\] .*Server is ready")  # the log may have an earlier run's, with other ports
+		wait_until(lambda: line.search(self.log()), "this run's log line 'Server is ready'", 10, slowing_to=0.02)
 
 	@property
 	def url(self):
