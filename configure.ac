@@ -30,6 +30,8 @@ $3
 #error
 #endif]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no]); AC_MSG_ERROR([natsd needs $1])])
 ])
+# The code is C23.  clang 19 is the compiler of OpenBSD's base system.
+NATSD_REQUIRE([GCC 16, clang 19, or later], [__GNUC__ >= 16 || __clang_major__ >= 19])
 NATSD_REQUIRE([a 64-bit system], [UINTPTR_MAX == UINT64_MAX])
 AS_CASE([$host_os], [linux*], [
   NATSD_REQUIRE([x86-64 or AArch64], [defined(__x86_64__) || defined(__AARCH64EL__)])

@@ -187,7 +187,7 @@ log_banner(const struct server *s)
 	log_info("Starting nats-server");
 	log_info("  Version:  %s", NATS_VERSION);
 	log_info("  Git:      [%s]", version_commit[0] != '\0' ? version_commit : "not set");
-	log_debug("  Go build: c17 %s", __VERSION__);
+	log_debug("  Go build: c23 %s", __VERSION__);
 	log_info("  natsd:    %s", PACKAGE_VERSION);
 	log_info("  Name:     %s", o->server_name[0] != '\0' ? o->server_name : s->identity.server_id);
 	log_info("  ID:       %s", s->identity.server_id);

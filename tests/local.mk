@@ -154,5 +154,5 @@ check-release: check-programs
 # That the deliberate faults still fit the tree is looked at each time.
 EXTRA_DIST += tests/litmus tests/mutants tests/release tests/suites tests/vm
 EXTRA_DIST += tests/check-archive tests/check-debian-13 tests/check-openbsd tests/check-openbsd-scripts tests/check-package
-EXTRA_DIST += tests/README.md tests/check-lint tests/lint .clang-tidy ruff.toml
+EXTRA_DIST += tests/README.md tests/check-lint tests/lint .clang-tidy .python-version ruff.toml
 .PHONY: kill-programs check-kills thread-programs check-threads check-programs check-quick check-optimised check-long

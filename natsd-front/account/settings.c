@@ -64,7 +64,7 @@ info_fill_head(struct json_out *j, const struct settings *s, const struct listen
 	json_kstr(j, "server_name", str_of(name));
 	json_kstr(j, "version", STR(NATS_VERSION));
 	json_ku64(j, "proto", 1);
-	json_kstr(j, "go", STR("c17 " __VERSION__));
+	json_kstr(j, "go", STR("c23 " __VERSION__));
 	json_kstr(j, "host", str_of(l->info_host));
 	json_ki64(j, "port", l->info_port);
 	json_kbool(j, "headers", s->headers);
