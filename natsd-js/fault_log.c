@@ -14,7 +14,7 @@
 #define CALM_NS (2 * NS_PER_S)
 
 enum fault { WRITES_HANG, READS_HANG, FILE_LIMIT, MEMORY_LIMIT, DISK_FULL, MEMORY_FULL, FAULTS };
-_Static_assert(FAULTS == LOGGED_FAULTS, "struct jetstream has a record for each");
+static_assert(FAULTS == LOGGED_FAULTS, "struct jetstream has a record for each");
 
 struct line {
 	const char *text;

@@ -23,7 +23,7 @@
 
 #define EXIT_NEEDS_RESTART 3 /* of --test_reload */
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 die(const char *why)
 {
 	fprintf(stderr, "%s: %s\n", CLI_NAME, why);
@@ -31,7 +31,7 @@ die(const char *why)
 }
 
 /* The first line is what tools parse. */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 print_version(void)
 {
 	printf("%s: v%s\nnatsd: v%s\n", CLI_NAME, NATS_VERSION, PACKAGE_VERSION);
@@ -40,7 +40,7 @@ print_version(void)
 	exit(0);
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 print_usage(void)
 {
 	fputs(cli_usage(), stdout);
@@ -104,7 +104,7 @@ start_command_line(struct server *s, int argc, char *argv[])
  * Warnings, then errors; one a line, and a line end behind the last, as nats-server.  What is wrong
  * with the flags comes when the file's warnings have been told.
  */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 die_of(const struct report *r)
 {
 	struct str errors = buf_str(&r->errors);
@@ -156,7 +156,7 @@ test_reload(struct server *s, const struct report *running)
 	exit(EXIT_NEEDS_RESTART);
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 end_test(struct server *s, const struct report *r)
 {
 	struct err e;

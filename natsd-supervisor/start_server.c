@@ -509,7 +509,7 @@ on_reload_ask(void *ctx, uint64_t token)
 	reload_asked(ctx, token);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 give_up(struct server *s, const struct err *e)
 {
 	listen_unix_close(&s->listeners[LISTENER_UNIX]);
@@ -676,7 +676,7 @@ start_signals(struct server *s)
 }
 
 /* A thread that waits for a disk still uses its data, so nothing is freed. */
-static _Noreturn void
+[[noreturn]] static void
 end_at_once(struct server *s, int status)
 {
 	storage_close(&s->storage);

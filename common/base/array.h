@@ -28,7 +28,7 @@
 #define ARRAY_GROW(at, room, need, zeroed)                                                         \
 	((at) != NULL && (need) <= (room) ? 0 :                                                    \
 	_Generic((room), uint32_t: array_grow32, default: array_grow)(&(at), &(room), (need),      \
-	    sizeof(__typeof__(*(at))), (zeroed)))
+	    sizeof(typeof(*(at))), (zeroed)))
 
 int array_grow(void *pointer, size_t *room, size_t need, size_t each, bool zeroed);
 int array_grow32(void *pointer, uint32_t *room, size_t need, size_t each, bool zeroed);

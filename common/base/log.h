@@ -100,9 +100,9 @@ void log_at(enum log_level, const char *, va_list) __attribute__((format(printf,
 void log_bytes(enum log_level, const char *text, size_t n);
 
 /* fatal - the machine's trouble: log, exit 1; the supervisor starts us again. */
-void fatal(const char *, ...) __attribute__((noreturn, format(printf, 1, 2)));
+[[noreturn]] void fatal(const char *, ...) __attribute__((format(printf, 1, 2)));
 /* bug - ours: log, abort(3); a core here is worth more than tidiness. */
-void bug(const char *, ...) __attribute__((noreturn, format(printf, 1, 2)));
+[[noreturn]] void bug(const char *, ...) __attribute__((format(printf, 1, 2)));
 
 /*
  * The record on the socket; host order, both ends are one build:

@@ -21,17 +21,17 @@
 #define OFFLINE 0u /* else the announced epoch, which starts at 1 */
 
 struct qsbr_thread {
-	_Alignas(CACHE_LINE) _Atomic uint64_t state; /* stored by its thread alone */
+	alignas(CACHE_LINE) _Atomic uint64_t state; /* stored by its thread alone */
 	struct qsbr *domain;
 	struct qsbr_thread *next; /* under domain->lock */
 };
 
 struct qsbr {
-	_Alignas(CACHE_LINE) _Atomic uint64_t epoch;
-	_Alignas(CACHE_LINE) struct qsbr_head *_Atomic fresh; /* a stack: newest first */
+	alignas(CACHE_LINE) _Atomic uint64_t epoch;
+	alignas(CACHE_LINE) struct qsbr_head *_Atomic fresh; /* a stack: newest first */
 	_Atomic size_t waiting;				      /* retired, not yet run */
 
-	_Alignas(CACHE_LINE) pthread_mutex_t lock; /* of everything below */
+	alignas(CACHE_LINE) pthread_mutex_t lock; /* of everything below */
 	struct qsbr_thread *threads;
 	struct qsbr_head *oldest, **newest; /* in about the order of their epochs */
 };

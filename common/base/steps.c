@@ -4,7 +4,7 @@
 #include "common/base/log.h"
 #include "common/base/steps.h"
 
-_Thread_local struct steps steps_of_thread;
+thread_local struct steps steps_of_thread;
 static bool uses_clock; /* set before threads take steps */
 
 void

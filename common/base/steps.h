@@ -36,7 +36,7 @@ struct steps { /* private */
 	uint64_t checked; /* in this turn, towards its limit */
 	bool in_turn;
 };
-extern _Thread_local struct steps steps_of_thread;
+extern thread_local struct steps steps_of_thread;
 
 /* steps_begin_turn - also begins its first slice.  Slices have `slice` steps, at least STEPS_SLICE_MIN. */
 void steps_begin_turn(uint64_t slice);

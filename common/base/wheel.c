@@ -9,7 +9,7 @@
 #define WORD_BITS 64
 #define WORDS (WHEEL_SLOTS / WORD_BITS)
 
-_Static_assert((WHEEL_SLOTS & (WHEEL_SLOTS - 1)) == 0, "a slot is the low bits of a tick");
+static_assert((WHEEL_SLOTS & (WHEEL_SLOTS - 1)) == 0, "a slot is the low bits of a tick");
 
 /*
  * Tick n is the moment n * TICK_NS of the monotonic clock.  A timer waits in the slot of its tick,

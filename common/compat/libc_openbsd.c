@@ -11,7 +11,7 @@ struct ordering {
 	void *arg;
 };
 
-static _Thread_local struct ordering ordering; /* of the qsort_r that is running */
+static thread_local struct ordering ordering; /* of the qsort_r that is running */
 
 ssize_t
 getrandom(void *to, size_t n, unsigned flags)

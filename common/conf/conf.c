@@ -25,7 +25,7 @@
 struct block {
 	struct block *next;
 	size_t used, size;
-	_Alignas(max_align_t) char data[];
+	alignas(max_align_t) char data[];
 };
 
 struct conf {
@@ -78,7 +78,7 @@ conf_alloc(struct conf *c, size_t n)
 	struct block *b = c->blocks;
 	void *p;
 
-	n = (n + _Alignof(max_align_t) - 1) & ~(_Alignof(max_align_t) - 1);
+	n = (n + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
 	if (b == NULL || n > b->size - b->used) {
 		size_t size = n > BLOCK_BYTES ? n : BLOCK_BYTES;
 

@@ -43,8 +43,8 @@ struct reader {
 static struct reader reader = READER_INIT;
 static _Atomic(pthread_mutex_t *) stuck_lock; /* a wait for it has timed out, and it was not taken since */
 static _Atomic int64_t stuck_lock_ns;	      /* when a caller last gave up on it */
-static _Thread_local unsigned depth;
-static _Thread_local bool timed_out;
+static thread_local unsigned depth;
+static thread_local bool timed_out;
 
 /* ---- the reader's thread ---- */
 

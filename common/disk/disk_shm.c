@@ -36,7 +36,7 @@ struct entry {
 	uint64_t full_size; /* only of entry 0: the capacity before disk_shm_withhold, or 0 */
 	uint8_t unused[32];
 };
-_Static_assert(PAGE_LEAST % sizeof(struct entry) == 0, "entries do not span pages");
+static_assert(PAGE_LEAST % sizeof(struct entry) == 0, "entries do not span pages");
 
 struct node { /* a handle is its slot */
 	struct entry e;

@@ -13,7 +13,7 @@ struct callers {
 	size_t n;
 };
 
-static _Thread_local bool is_banned;
+static thread_local bool is_banned;
 
 #ifdef __GLIBC__
 #include <unwind.h>

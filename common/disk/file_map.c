@@ -14,7 +14,7 @@
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static struct sigaction before; /* who had the signal */
 static bool is_installed;
-static _Thread_local sigjmp_buf *volatile copying; /* NULL: this thread does not */
+static thread_local sigjmp_buf *volatile copying; /* NULL: this thread does not */
 
 static void
 on_bus(int sig, siginfo_t *info, void *context)

@@ -15,7 +15,7 @@
 struct owner {
 	uint32_t slot, place;
 };
-_Static_assert(sizeof(struct owner) == CHUNK_OWNER_BYTES, "an owner is written as a whole");
+static_assert(sizeof(struct owner) == CHUNK_OWNER_BYTES, "an owner is written as a whole");
 
 static uint32_t
 length_of(const struct buf *list)

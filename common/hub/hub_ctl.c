@@ -22,7 +22,7 @@ take_fd(struct ctl_msg *m, int i)
 	return (fd);
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 broken(const struct ctl_msg *m)
 {
 	fatal("control: a %s that makes no sense here", ctl_name(m->type));

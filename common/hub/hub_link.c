@@ -63,7 +63,7 @@ say_drained(struct hub *h, const struct hub_link *l)
  * A ring holds nonsense.  The front is never replaced on our word: we are, on fresh rings.  Those of a
  * front that is gone already are given up.
  */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 link_broken(struct hub *h, struct hub_link *l, const char *why)
 {
 	struct ctl_peer_fault m = { .role = (uint32_t)l->peer, .why = str_of(why) };

@@ -8,14 +8,14 @@
 #include <string.h>
 
 #define CHUNK_BYTES 4096u
-#define ALIGN _Alignof(max_align_t)
+#define ALIGN alignof(max_align_t)
 
 /* ---- memory ---- */
 
 struct chunk {
 	struct chunk *next;
 	size_t size, used;
-	_Alignas(max_align_t) unsigned char bytes[];
+	alignas(max_align_t) unsigned char bytes[];
 };
 
 struct access_arena {

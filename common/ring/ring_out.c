@@ -22,7 +22,7 @@ struct block {
 	uint32_t size;
 	uint32_t from; /* first entry not yet drained */
 	uint32_t to;   /* behind the last entry */
-	_Alignas(8) uint8_t bytes[];
+	alignas(8) uint8_t bytes[];
 };
 
 struct ring_out {

@@ -25,29 +25,29 @@
 
 struct ring_shared {
 	/* constant from ring_make on */
-	_Alignas(RING_LINE) uint64_t stamp;
+	alignas(RING_LINE) uint64_t stamp;
 	uint32_t size;
 	uint32_t zero;
 	uint64_t serial;
 
 	/* the producer's */
-	_Alignas(RING_LINE) _Atomic uint64_t write;
+	alignas(RING_LINE) _Atomic uint64_t write;
 	_Atomic uint64_t skip_from;
 	_Atomic uint64_t skip_to;
 	_Atomic uint64_t promised; /* above `write`: records will follow */
 	_Atomic int64_t notice;	   /* see ring_set_notice */
 
 	/* the consumer's */
-	_Alignas(RING_LINE) _Atomic uint64_t read;
+	alignas(RING_LINE) _Atomic uint64_t read;
 	_Atomic uint64_t released;
 	_Atomic uint64_t working; /* the record it works on just now */
 	_Atomic uint64_t answered; /* records, by all its lives */
 
-	_Alignas(RING_LINE) _Atomic uint32_t asleep;	/* raised by the consumer */
-	_Alignas(RING_LINE) _Atomic uint32_t want_room; /* raised by the producer */
+	alignas(RING_LINE) _Atomic uint32_t asleep;	/* raised by the consumer */
+	alignas(RING_LINE) _Atomic uint32_t want_room; /* raised by the producer */
 
 	/* the supervisor's, between two lives of the consumer */
-	_Alignas(RING_LINE) uint64_t death_at; /* `working` at the last death */
+	alignas(RING_LINE) uint64_t death_at; /* `working` at the last death */
 	uint32_t deaths;		       /* in a row on that record */
 	uint32_t faults;		       /* of them by a fault signal or the watchdog */
 	_Atomic uint64_t poisoned;

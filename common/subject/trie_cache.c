@@ -13,7 +13,7 @@
 #define RESULT_SUBS_MAX 65536u /* a larger result is matched anew: delivering costs far more */
 #define HELD_BYTES_MAX (16u << 20) /* of all blocks; beyond it old entries are dropped */
 
-_Static_assert(RESULT_SUBS_MAX * sizeof(void *) * 4 <= HELD_BYTES_MAX,
+static_assert(RESULT_SUBS_MAX * sizeof(void *) * 4 <= HELD_BYTES_MAX,
     "a few of the largest results fit");
 
 /*

@@ -12,7 +12,7 @@ static atomic_bool adopted_is_generated;
 struct str
 cluster_name(const struct options *o)
 {
-	static _Thread_local char copy[CLUSTER_NAME_MAX];
+	static thread_local char copy[CLUSTER_NAME_MAX];
 
 	if (o->cluster_name[0] != '\0' || o->cluster_port == 0)
 		return (str_of(o->cluster_name));

@@ -6,7 +6,7 @@
 #include "natsd-front/base/heap.h"
 
 struct head { /* precedes a block, and keeps the alignment of malloc */
-	_Alignas(max_align_t) size_t bytes;
+	alignas(max_align_t) size_t bytes;
 };
 
 static struct head *

@@ -7,8 +7,8 @@
 
 #include "common/base/log.h"
 
-static _Thread_local unsigned running = OWNER_NOBODY;
-static _Thread_local int locks;
+static thread_local unsigned running = OWNER_NOBODY;
+static thread_local int locks;
 /* running worker threads; accesses are relaxed, so that they hide no race from ThreadSanitizer */
 static atomic_int threads;
 

@@ -63,7 +63,7 @@ void owner_check(bool is_allowed, const char *part, const char *file, int line);
 #endif
 
 /* OWNED_CONST - like OWNED, for read-only access. */
-#define OWNED_CONST(rule, part) ((const __typeof__(part) *)OWNED(rule, part))
+#define OWNED_CONST(rule, part) ((const typeof(part) *)OWNED(rule, part))
 
 /*
  * For a member that only its owning worker changes, and only under the links' lock.

@@ -19,7 +19,7 @@
  * on the preferred kind of link, it tries a random sample before it resorts to ranking each one. */
 #define CLAIM_RANKED_MAX 16u
 
-_Static_assert(PLACE_GATEWAY < TRIE_PLACES, "a match knows each place");
+static_assert(PLACE_GATEWAY < TRIE_PLACES, "a match knows each place");
 
 struct group {
 	const struct trie_result *match;

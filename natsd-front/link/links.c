@@ -82,7 +82,7 @@ make_worker_states(struct links *all)
 	unsigned n = all->w->shared->nworkers;
 	const struct buf empty = BUF_INIT(INT32_MAX);
 
-	if ((all->rooms = aligned_alloc(_Alignof(struct link_worker_state), n * sizeof(*all->rooms))) == NULL)
+	if ((all->rooms = aligned_alloc(alignof(struct link_worker_state), n * sizeof(*all->rooms))) == NULL)
 		return (-1);
 	for (unsigned i = 0; i < n; i++)
 		all->rooms[i] = (struct link_worker_state){ .queues = empty, .offered = empty, .arrived_ticket = empty,

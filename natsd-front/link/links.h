@@ -39,7 +39,7 @@ struct receipt_round {
 
 struct link_worker_state { /* one worker's flags and scratch buffers for links */
 	/* Link work is queued for this worker.  Written under links_lock(). */
-	_Alignas(64) atomic_bool has_post;
+	alignas(64) atomic_bool has_post;
 	atomic_bool routes_are_due;	   /* this worker's routes have work for cluster_turn() */
 	/*
 	 * A route of this worker has yet to parse its input and write its output, and the system

@@ -410,7 +410,7 @@ on_started(evutil_socket_t fd, short what, void *arg)
 }
 
 /* The connections belong to the successor now, so nothing may be closed in good order. */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 hand_over(struct front *f)
 {
 	struct err e;

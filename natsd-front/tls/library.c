@@ -26,8 +26,8 @@ struct class {
 	void *at[CLASS_KEPT];
 };
 
-static _Thread_local bool keeps;
-static _Thread_local struct class classes[] = {
+static thread_local bool keeps;
+static thread_local struct class classes[] = {
 	{ .least = 17, .most = 64 },
 	{ .least = 16385, .most = 20480 },
 };

@@ -26,7 +26,7 @@
 
 struct tls_peer_block {
 	struct tls_peer_block *next;
-	_Alignas(max_align_t) uint8_t data[];
+	alignas(max_align_t) uint8_t data[];
 };
 
 static int copy_str(struct tls_peer *, struct str *to, const void *from, int n);

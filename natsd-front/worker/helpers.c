@@ -29,7 +29,7 @@ struct queue {
 
 /* Jobs that came back, the last one first; helpers push, their worker takes all at once. */
 struct done {
-	_Alignas(64) struct helper_job *_Atomic head;
+	alignas(64) struct helper_job *_Atomic head;
 };
 
 struct helper {

@@ -35,7 +35,7 @@ struct worker;
 
 /* What other threads may look at while a worker runs; each on a cache line of its own. */
 struct worker_public {
-	_Alignas(64) struct doorbell bell;
+	alignas(64) struct doorbell bell;
 	_Atomic uint32_t conns;	 /* registered connections; main adds, the worker takes away */
 	_Atomic uint32_t leftovers; /* among those (conn/throttle.h) */
 	_Atomic uint32_t leaf_conns; /* likewise */

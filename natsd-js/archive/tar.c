@@ -12,7 +12,7 @@ struct header { /* POSIX ustar */
 	char name[100], owner[24], size[12], time[12], sum[8], type, link[100], magic[8];
 	char names_and_device[80], prefix[155], unused[12];
 };
-_Static_assert(sizeof(struct header) == SECTOR, "a header is one sector");
+static_assert(sizeof(struct header) == SECTOR, "a header is one sector");
 
 static uint64_t
 octal(const char *digits, size_t n)

@@ -12,7 +12,7 @@
 
 struct owner {
 	size_t taken, end;
-	_Alignas(struct request) char queue[QUEUE_BYTES]; /* requests, each followed by its texts */
+	alignas(struct request) char queue[QUEUE_BYTES]; /* requests, each followed by its texts */
 };
 
 struct parallel {
@@ -30,7 +30,7 @@ struct parallel {
 static size_t
 entry_bytes(const struct request *rq)
 {
-	const size_t unit = _Alignof(struct request);
+	const size_t unit = alignof(struct request);
 
 	return (sizeof(*rq) + (request_size(rq) + unit - 1) / unit * unit);
 }

@@ -39,7 +39,7 @@ const struct child_policy child_policy = {
 /* ---- the new process, between fork and exec; other threads may have held locks ---- */
 
 /* Told as the program itself would: its last words. */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 give_up(int log_fd, const char *what, const char *program)
 {
 	struct err e;
@@ -148,7 +148,7 @@ make_environment(enum role role, char *envp[INHERITED_COUNT + 2])
 	envp[n] = NULL;
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 become(enum role role, const struct program *p, char *const *wrapper, pid_t parent, int ctl, int log,
     int err)
 {

@@ -76,7 +76,7 @@ shared_of(const struct ring *r)
  * Runs until the supervisor kills this process.  A consumer repeats its attack: a cursor that goes back breaks
  * no rule while it is still beyond the last value that the producer has read.
  */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 attack_ring(struct hub_link *l, const char *how, bool producer)
 {
 	struct ring *r = producer ? ring_out_ring(l->out) : inbox_ring(l->in);

@@ -4,7 +4,7 @@
 
 #define SUB_BITS 5u
 
-_Static_assert(1u << SUB_BITS == LOAD_HIST_SUB, "one bucket for each value of the sub bits");
+static_assert(1u << SUB_BITS == LOAD_HIST_SUB, "one bucket for each value of the sub bits");
 
 /* Values below 32 have a bucket each; above, the five bits behind the highest one choose. */
 static unsigned

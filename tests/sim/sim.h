@@ -81,7 +81,7 @@ struct sim {
 struct sim *sim_new(uint64_t seed, unsigned count); /* all servers are down */
 void sim_free(struct sim *);
 void sim_run(struct sim *, int64_t ms);
-void sim_fail(const struct sim *, const char *why) __attribute__((noreturn));
+[[noreturn]] void sim_fail(const struct sim *, const char *why);
 unsigned sim_below(struct sim *, unsigned n);
 struct sim_server *sim_leader(struct sim *); /* of the highest term; NULL */
 void sim_start(struct sim_server *);

@@ -28,7 +28,7 @@
 #define FILL_STEPS 3u
 #define RECORD_LOSSES RECORD_WITHIN /* a type that earlier releases verify, and pass over in this file */
 
-_Static_assert(COPIES == JOB_POINTS, "each copy ends with a point");
+static_assert(COPIES == JOB_POINTS, "each copy ends with a point");
 
 struct state_out {
 	struct stream *stream;

@@ -9,7 +9,7 @@
 
 #define SLOTS_PER_STEP 8u
 
-_Static_assert(STORE_ID_BYTES == IDS_ENTRY_BYTES, "an exported id is an entry of the log");
+static_assert(STORE_ID_BYTES == IDS_ENTRY_BYTES, "an exported id is an entry of the log");
 
 static enum result
 export_page(struct stream *s, const struct id_part *p, const struct id_cursor *at, struct wr *out, struct err *err)

@@ -52,7 +52,7 @@ wall_now(void)
 	return ((struct wall){ WALL_ORIGIN + ++elapsed });
 }
 
-__typeof__(lane_open) real_lane_open __asm__("__real_lane_open"), wrap_lane_open __asm__("__wrap_lane_open");
+typeof(lane_open) real_lane_open __asm__("__real_lane_open"), wrap_lane_open __asm__("__wrap_lane_open");
 
 struct lane *
 wrap_lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_options o, void *memory, size_t bytes,

@@ -16,7 +16,7 @@
 #include "tests/sim/cluster/jobs.h"
 #include "tests/sim/cluster/shim/lockstep.h"
 
-_Static_assert(sizeof(struct seed_result) <= PIPE_BUF, "a result passes a pipe in one piece");
+static_assert(sizeof(struct seed_result) <= PIPE_BUF, "a result passes a pipe in one piece");
 
 /* The baton passes fastest on one processor, and if a thread that is woken preempts nobody. */
 static void
@@ -47,7 +47,7 @@ processor_after(size_t processor)
 }
 
 /* A closed pipe ends the process between two seeds, when no store is left to remove. */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 work(const struct jobs *j, unsigned number, int output)
 {
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -132,7 +132,7 @@ void sim_free(struct sim *);
 void sim_run(struct sim *, int64_t ms);
 unsigned sim_below(struct sim *, unsigned n);
 #define sim_check(sim, holds, rule) ((holds) ? (void)0 : sim_fail(sim, rule))
-_Noreturn void sim_fail(const struct sim *, const char *rule);
+[[noreturn]] void sim_fail(const struct sim *, const char *rule);
 void sim_trace(const struct sim *, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void *sim_alloc(size_t); /* zeroed */
 

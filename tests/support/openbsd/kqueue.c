@@ -49,7 +49,7 @@ epoll_ctl(int set, int op, int fd, struct epoll_event *event)
 int
 event_add(struct event *event, const struct timeval *timeout)
 {
-	static __typeof__(&event_add) _Atomic real;
+	static typeof(&event_add) _Atomic real;
 
 	if (real == NULL)
 		real = REAL(event_add);

@@ -16,11 +16,11 @@
 #define IN_FLIGHT_MAX (7030 / 10) /* a tenth of the default kern.maxfiles */
 #define REMEMBERED 1024U
 
-static _Thread_local struct {
+static thread_local struct {
 	int fd, rights;
 } sent[REMEMBERED];
-static _Thread_local unsigned nsent;
-static _Thread_local int packet_bytes = 1 << 20; /* that Linux charges for one; too high until it is measured */
+static thread_local unsigned nsent;
+static thread_local int packet_bytes = 1 << 20; /* that Linux charges for one; too high until it is measured */
 
 static int
 unread_bytes(int fd)

@@ -17,6 +17,6 @@ int unveil(const char *path, const char *permissions);
 ssize_t openbsd_send_rights(int fd, const struct msghdr *, int flags);
 
 /* The library's function that one of ours replaces. */
-#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 
 #endif

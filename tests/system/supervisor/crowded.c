@@ -8,7 +8,7 @@
 ssize_t
 sendmsg(int fd, const struct msghdr *message, int flags)
 {
-	static _Thread_local unsigned attempts;
+	static thread_local unsigned attempts;
 
 	if (message->msg_controllen > CMSG_SPACE(2 * sizeof(int)) && ++attempts % 3 != 0) {
 		errno = EMFILE;

@@ -29,7 +29,7 @@ static struct err err;
 
 /* ---- the process ---- */
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 run_role(enum role role, int ctl, int log)
 {
 	const char *dir = getenv("builddir");

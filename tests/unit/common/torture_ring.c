@@ -51,7 +51,7 @@ struct torture {
 	int fd;
 };
 
-static void __attribute__((noreturn, format(printf, 1, 2)))
+[[noreturn]] static void __attribute__((format(printf, 1, 2)))
 fail(const char *fmt, ...)
 {
 	va_list ap;
@@ -125,7 +125,7 @@ producer_resume(const struct torture *t, uint64_t *slot)
 	fail("producer: nobody said that write would be %" PRIu64, write);
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 producer_run(struct torture *t)
 {
 	struct err err;
@@ -208,7 +208,7 @@ apply(struct torture *t, struct ring *r, const struct ring_rec *rec, uint64_t n)
 		atomic_store(&t->ledger->verdict_n, n + 1);
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 consumer_run(struct torture *t)
 {
 	struct err err;

@@ -24,7 +24,7 @@
 #define QUIET "{\"verbose\":false,\"pedantic\":false,\"headers\":true}"
 
 static _Atomic uint64_t calls;
-static _Thread_local bool is_test; /* the test's own thread, whose calls do not count */
+static thread_local bool is_test; /* the test's own thread, whose calls do not count */
 
 static void __attribute__((unused))
 count_call(void)

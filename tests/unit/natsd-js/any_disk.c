@@ -47,7 +47,7 @@ is_named(const char *body)
 	return (name != NULL && strcmp(name, body) == 0);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 give_up(const char *what)
 {
 	perror(what);
@@ -155,7 +155,7 @@ remove_one(const char *name, const struct stat *st, int type, struct FTW *where)
 	return (remove(name));
 }
 
-static _Thread_local uint64_t used; /* of the walk that counts */
+static thread_local uint64_t used; /* of the walk that counts */
 
 static int
 add_bytes(const char *path, const struct stat *st, int type, struct FTW *where)

@@ -11,8 +11,8 @@
 
 static bool is_full;
 
-__typeof__(js_stream_flush) real_flush __asm__("__real_js_stream_flush"), wrap_flush __asm__("__wrap_js_stream_flush");
-__typeof__(store_rule) wrap_rule __asm__("__wrap_store_rule");
+typeof(js_stream_flush) real_flush __asm__("__real_js_stream_flush"), wrap_flush __asm__("__wrap_js_stream_flush");
+typeof(store_rule) wrap_rule __asm__("__wrap_store_rule");
 
 enum result
 wrap_flush(struct js_stream *s, struct str key, struct str value)

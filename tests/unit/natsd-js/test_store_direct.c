@@ -89,7 +89,7 @@ disk_remove(struct disk *d)
 /* ---- the disk ---- */
 
 static uint8_t source[3 * MIB], model[4 * MIB];
-static _Alignas(DISK_PAGE) uint8_t copy[4 * MIB];
+static alignas(DISK_PAGE) uint8_t copy[4 * MIB];
 static const int refusals[] = { 0, EINVAL, EOPNOTSUPP };
 
 START_TEST(any_range_reads_back)

@@ -223,7 +223,7 @@ END_TEST
 /* ---- appends ---- */
 
 /* Whoever reads the index now is killed. */
-static _Noreturn void
+[[noreturn]] static void
 append_without(bool ask)
 {
 	struct disk *d = store_dir_open(dir);
@@ -297,7 +297,7 @@ open_index(const char *folder)
 }
 
 /* Of each round all sums say the round, and so does the point. */
-static _Noreturn void
+[[noreturn]] static void
 write_rounds(const char *folder, unsigned from)
 {
 	struct sums *t = open_index(folder);

@@ -33,7 +33,7 @@ static struct {
 	enum moment moment;
 } killer;
 
-static _Noreturn void
+[[noreturn]] static void
 die(void)
 {
 	for (;;)
@@ -246,7 +246,7 @@ do_step(struct store *store, unsigned i)
 		_exit(3);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 victim(const char *dir, struct seen *seen)
 {
 	struct store_options o = rig_options();

@@ -17,7 +17,7 @@ void *libc_realloc(void *, size_t) __asm__("__libc_realloc");
 void *libc_memalign(size_t, size_t) __asm__("__libc_memalign");
 void libc_free(void *) __asm__("__libc_free");
 
-_Thread_local bool heap_is_counted;
+thread_local bool heap_is_counted;
 
 static void *
 count(void *block, int sign)

@@ -155,7 +155,7 @@ uint32_t bell_number(int fd);
 void bell_forget(int fd);
 
 /* lockstep_fail - the simulation itself cannot go on: says why, and aborts. */
-void lockstep_fail(const char *why) __attribute__((noreturn));
+[[noreturn]] void lockstep_fail(const char *why);
 
 /* WRAP - defines what the linker's --wrap=name calls instead, and declares real_name. */
 #define WRAP(type, name, parameters)                                                               \

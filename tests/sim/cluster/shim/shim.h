@@ -18,7 +18,7 @@ extern struct process *own_process;
 extern struct machine *own_machine;
 
 /* Off without the baton, and for what the shim and the C library keep of each thread. */
-extern _Thread_local bool heap_is_counted;
+extern thread_local bool heap_is_counted;
 void heap_begin(void);
 
 /* shim_sleep - hands the baton back for so long.  Preserves errno. */

@@ -31,8 +31,8 @@ struct thread {
 struct process *own_process;
 struct machine *own_machine;
 static struct thread *threads;
-static _Thread_local struct task *own_task;
-static _Thread_local uint64_t steps_paid;
+static thread_local struct task *own_task;
+static thread_local uint64_t steps_paid;
 
 /* ---- the baton ---- */
 

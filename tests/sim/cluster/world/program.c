@@ -53,7 +53,7 @@ on_death(int signal_number)
 	lockstep->simulator_has_baton = 1;
 }
 
-static void __attribute__((noreturn))
+[[noreturn]] static void
 become(const struct program *p, int ctl, int log)
 {
 	char *path = text_of("%s/%s", cluster.programs, role_program(p->role));

@@ -83,7 +83,7 @@
 enum rule { RULE_NONE, RULE_LIST(RULE_ENUM) RULES };
 #undef RULE_ENUM
 
-_Static_assert(RULES <= 64, "a set of rules has a bit for each");
+static_assert(RULES <= 64, "a set of rules has a bit for each");
 #define RULE_BIT(rule) (UINT64_C(1) << (rule))
 
 struct tally {

@@ -25,7 +25,7 @@ now(void)
 int schedule_begin(uint64_t seed, int64_t lag_ns);
 
 /* schedule_run - calls `stepped` for each process that hands the baton back. */
-void schedule_run(void (*stepped)(unsigned process)) __attribute__((noreturn));
+[[noreturn]] void schedule_run(void (*stepped)(unsigned process));
 
 struct pace *pace_of(unsigned process);
 

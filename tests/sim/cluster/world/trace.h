@@ -56,7 +56,7 @@ void trace_bytes(const void *, size_t);
 
 /* rule_count - counts the judgement; true: it is a violation.  violation - ends the run. */
 bool rule_count(enum rule, bool is_wrong, bool has_excuse);
-void violation(enum rule, const char *topic, const char *format, ...) PRINTF_LIKE(3) __attribute__((noreturn));
+[[noreturn]] void violation(enum rule, const char *topic, const char *format, ...) PRINTF_LIKE(3);
 
 /* Inline, so that an analyser knows that a violation's text is made only for a wrong result. */
 static inline bool
@@ -66,7 +66,7 @@ rule_is_violated(enum rule rule, bool is_wrong, bool has_excuse)
 }
 
 /* trace_end - ends the run with the verdict as it stands. */
-void trace_end(void) __attribute__((noreturn));
+[[noreturn]] void trace_end(void);
 
 /* Memory for the rest of the run: zeroed; formatted. */
 void *allocate(size_t);
