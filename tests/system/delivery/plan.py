@@ -23,8 +23,8 @@ class Site:
 	workers: int
 	accounts: str
 	zone: str                     # servers that routes and gateways join
-	hub: "Site | None" = None     # the server that it dials as a leaf node
-	second: "Site | None" = None  # and another one, in account A
+	hub: Site | None = None       # the server that it dials as a leaf node
+	second: Site | None = None    # and another one, in account A
 	muted: str = ""               # by its "user" at the hub, or by its own "deny_exports"
 	foreign: bool = False         # it is a nats-server
 	mqtt: bool = False            # and JetStream, in a domain of its name
