@@ -161,7 +161,7 @@ class Restored(Cluster):
 		super().create()
 		home = Path(self.servers[0].dir)
 		with tarfile.open(self.sample) as archive:
-			archive.extractall(home)
+			archive.extractall(home, filter="tar")  # the default filter would drop the owner
 		for node in self.servers:
 			(home / node.name).rename(node.data)
 
