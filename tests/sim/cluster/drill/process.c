@@ -189,10 +189,11 @@ blame_assets(void)
 void
 blame_in_cluster(void)
 {
-	struct server *s = servers;
+	struct server *s;
 
 	if (!KILLPOINT_BUILD)
 		return;
+	s = servers;
 	create("X", "'num_replicas':3");
 	create("kill-assignment-99", on_server(s + 1));
 	add_consumer("X", "C", "");

@@ -33,15 +33,19 @@ read_lines(const char *name)
 {
 	FILE *file = fopen(text_of("%s/recorded/%s", cluster.programs, name), "re");
 	char **lines = allocate(LINES_MAX * sizeof(*lines));
+	char *line = NULL;
 	size_t count = 0, room = 0;
 
 	if (file == NULL)
 		lockstep_fail("the recorded answers are missing");
-	for (char *line = NULL; count + 1 < LINES_MAX && getline(&line, &room, file) > 0; line = NULL) {
+	while (count + 1 < LINES_MAX && getline(&line, &room, file) > 0) {
 		line[strcspn(line, "\n")] = '\0';
-		if (line[0] != '#')
+		if (line[0] != '#') {
 			lines[count++] = line;
+			line = NULL;
+		}
 	}
+	free(line);
 	fclose(file);
 	return (lines);
 }
