@@ -52,7 +52,8 @@ AC_ARG_ENABLE([lto], [AS_HELP_STRING([--disable-lto], [no link-time optimisation
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror],
     [warnings are errors; the default with a sanitizer, fuzzing or kill points])])
 
-# Each flag is tried by itself, so that gcc and clang both get all they know.
+# Each flag is tried by itself, so that gcc and clang both get all they know.  The user's CFLAGS are left out,
+# since a warning about one of those would drop all hardening.
 WARN_CFLAGS=
 HARDEN_CFLAGS=
 HARDEN_LDFLAGS=
@@ -60,7 +61,7 @@ SAN_FLAGS=
 LTO_CFLAGS=
 AC_DEFUN([NATSD_TRY_CFLAG], [
   save_CFLAGS=$CFLAGS
-  CFLAGS="$CFLAGS -Werror $2"
+  CFLAGS="-Werror $2"
   AC_MSG_CHECKING([whether $CC accepts $2])
   AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[]], [[]])],
     [AC_MSG_RESULT([yes]); $1="$$1 $2"], [AC_MSG_RESULT([no])])
@@ -133,9 +134,10 @@ AS_CASE([$host_cpu], [x86_64], [
 
 # A message passes many small functions, and inlining across files saves a fifth of their time.
 # The objects also hold ordinary code, which gives the warnings and which the tests link.
-# Only gcc accepts these flags.
+# Only gcc accepts the first set of flags.  clang gets the second on Linux, where that is tested.
 AS_IF([test $san = no && test "x$enable_lto" != xno], [
-  NATSD_TRY_LDFLAG([LTO_CFLAGS], [-flto=auto -ffat-lto-objects -flto-partition=balanced])])
+  NATSD_TRY_LDFLAG([LTO_CFLAGS], [-flto=auto -ffat-lto-objects -flto-partition=balanced])
+  AS_CASE([$LTO_CFLAGS,$host_os], [,linux*], [NATSD_TRY_LDFLAG([LTO_CFLAGS], [-flto -ffat-lto-objects])])])
 AS_IF([test -n "$LTO_CFLAGS"], [NO_LTO_LDFLAGS=-fno-lto LTO_LDFLAGS=-w])
 
 PKG_CHECK_MODULES([LIBEVENT], [libevent_core >= 2.1])
