@@ -99,14 +99,14 @@ EXTRA_DIST += tests/system/programs/count_calls.c
 CLEANFILES += tests/system/programs/count_calls.so
 tests/system/programs/count_calls.so: tests/system/programs/count_calls.c
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && \
-	    $(CC) -shared -fPIC -O2 -Wall -o $@ $(srcdir)/tests/system/programs/count_calls.c -ldl
+	    $(CC) $(C_STANDARD) -shared -fPIC -O2 -Wall -o $@ $(srcdir)/tests/system/programs/count_calls.c -ldl
 
 # Preloaded by change_list.py.
 check_DATA += tests/system/programs/change_list.so
 EXTRA_DIST += tests/system/programs/change_list.c
 CLEANFILES += tests/system/programs/change_list.so
 tests/system/programs/change_list.so: tests/system/programs/change_list.c
-	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE $(LIBEVENT_CFLAGS) -shared -fPIC -Wall \
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) $(C_STANDARD) -D_GNU_SOURCE $(LIBEVENT_CFLAGS) -shared -fPIC -Wall \
 	    -o $@ $(srcdir)/tests/system/programs/change_list.c -ldl
 
 # Preloaded by replicated/lost_copies.py.
@@ -114,7 +114,7 @@ check_DATA += tests/system/replicated/early_clock.so
 EXTRA_DIST += tests/system/replicated/early_clock.c
 CLEANFILES += tests/system/replicated/early_clock.so
 tests/system/replicated/early_clock.so: tests/system/replicated/early_clock.c
-	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE -shared -fPIC -Wall \
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) $(C_STANDARD) -D_GNU_SOURCE -shared -fPIC -Wall \
 	    -o $@ $(srcdir)/tests/system/replicated/early_clock.c -ldl
 
 # Preloaded by supervisor/front_handover.py.
@@ -122,7 +122,7 @@ check_DATA += tests/system/supervisor/crowded.so
 EXTRA_DIST += tests/system/supervisor/crowded.c
 CLEANFILES += tests/system/supervisor/crowded.so
 tests/system/supervisor/crowded.so: tests/system/supervisor/crowded.c
-	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE -shared -fPIC -Wall \
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) $(C_STANDARD) -D_GNU_SOURCE -shared -fPIC -Wall \
 	    -o $@ $(srcdir)/tests/system/supervisor/crowded.c
 
 # Fetches the official clients from their registries into ./clients; without it their tests skip.
