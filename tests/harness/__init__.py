@@ -31,6 +31,7 @@ from harness.checks import (
 	true,
 )
 from harness.machine import Bystander, contention, in_time
+from harness.openssl_errors import clear_before_io
 from harness.processes import children, gone, kill_quietly, proc_stat, read_text, tree
 from harness.runner import LONG, SEED, WORKERS, add, main, need_long, test
 from harness.server import SOURCE, Server, build_dir, is_peer, server_binary
@@ -75,3 +76,5 @@ __all__ = [
 	"true",
 	"wait_until",
 ]
+
+clear_before_io()
