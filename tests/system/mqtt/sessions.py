@@ -60,10 +60,12 @@ def crash(server):
 
 
 def wait_saved(server, name, text):
-	def found():
-		m = api(server, "STREAM.MSG.GET.$MQTT_sess", {"last_by_subj": "$MQTT.sess.>"})["message"]
-		return text in base64.b64decode(m["data"]).decode()
-	wait_until(found, f"{text} in the record of {name}", every=0.02)
+	def records(seq=0):
+		while m := api(server, "STREAM.MSG.GET.$MQTT_sess", {"seq": seq + 1, "next_by_subj": ">"}).get("message"):
+			seq = m["seq"]
+			yield base64.b64decode(m.get("data", "")).decode()
+	wait_until(lambda: any(f'"id":"{name}"' in record and text in record for record in records()),
+	           f"{text} in the record of {name}", every=0.02)
 
 
 def check_retained_deliveries(first, interrupt, qos):
