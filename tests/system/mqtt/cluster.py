@@ -154,7 +154,7 @@ def a_message_to_a_leader_that_fails_is_sent_again():
 		display, sensor = Device(stays, "display", clean=False).subscribe("heat", 1), Device(stays)
 		sensor.publish("heat", "first", 1)
 		display.expect("heat", "first", 1)
-		os.kill(leader.roles()["front"], signal.SIGSTOP)
+		stop_threads(leader.roles()["front"])
 		sent = sensor.offer("heat", "second", 1)
 		wait_until(lambda: leader_of_messages(stays) not in (None, name), "another leader", 30)
 		leader.kill()
