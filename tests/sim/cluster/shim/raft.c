@@ -98,11 +98,9 @@ sight_entry(const struct raft *g, enum sighting_kind kind, struct log_point at, 
 	s->entry.known_in = g->term;
 }
 
-/* ---- the outputs of the core ---- */
-
 /* The commit index falls when a group is made anew, and its entries are then noted again. */
 static void
-on_changed(void *ctx, struct raft *g)
+sight_state(const struct raft *g)
 {
 	struct noted *n = noted_of(g);
 
@@ -113,6 +111,14 @@ on_changed(void *ctx, struct raft *g)
 	}
 	sight(g, SEEN_STATE)->state = state_of(g, n);
 	*n = (struct noted){ g->commit, g->change_index };
+}
+
+/* ---- the outputs of the core ---- */
+
+static void
+on_changed(void *ctx, struct raft *g)
+{
+	sight_state(g);
 	product->changed(ctx, g);
 }
 
@@ -159,8 +165,10 @@ WRAP(void, raft_read, (struct raft *g, uint64_t token))
 	real_raft_read(g, token);
 }
 
+/* The core reports changes at the end of a turn, and so never those of the turn that deletes the group. */
 WRAP(void, raft_store_delete, (struct stored_group *g))
 {
+	sight_state(g->raft);
 	(void)sight(g->raft, SEEN_DELETED);
 	real_raft_store_delete(g);
 }
