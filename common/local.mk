@@ -149,7 +149,7 @@ common_libcommon_a_SOURCES += \
 	common/crypto/ocsp_table.c common/crypto/ocsp_table.h \
 	common/options/staple.c common/options/staple.h \
 	common/message/key_op.c common/message/key_op.h \
-	common/message/keep.c common/message/keep.h \
+	common/message/keeper_message.c common/message/keeper_message.h \
 	common/message/lookup.c common/message/lookup.h \
 	common/tls/chain.c common/tls/chain.h \
 	common/tls/key_channel.c common/tls/key_channel.h \

@@ -47,7 +47,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
 	natsd-front/deliver/deliver_remote.c \
-	natsd-front/deliver/job.c natsd-front/deliver/job.h \
+	natsd-front/deliver/queue_job.c natsd-front/deliver/queue_job.h \
 	natsd-front/deliver/queue.c \
 	natsd-front/deliver/queue.h \
 	natsd-front/deliver/stall.c natsd-front/deliver/stall.h \

@@ -22,7 +22,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/admin/api_restore.c \
 	natsd-js/admin/api_snapshot.c \
 	natsd-js/admin/api_stream.c \
-	natsd-js/admin/directory.h \
+	natsd-js/admin/asset_directory.h \
 	natsd-js/admin/loaded.c \
 	natsd-js/admin/meta.c \
 	natsd-js/admin/meta_consumer.c \

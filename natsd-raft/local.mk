@@ -3,7 +3,7 @@ natsd_raft_libraft_a_SOURCES = \
 	natsd-raft/core/wire.h natsd-raft/core/wire.c \
 	natsd-raft/core/raft.h natsd-raft/core/raft_priv.h \
 	natsd-raft/core/host.c natsd-raft/core/pulse.c natsd-raft/core/state.c \
-	natsd-raft/core/entries.c natsd-raft/core/members.c natsd-raft/core/election.c \
+	natsd-raft/core/entries.c natsd-raft/core/membership.c natsd-raft/core/election.c \
 	natsd-raft/core/follower.c natsd-raft/core/leader.c natsd-raft/core/lead_transfer.c \
 	natsd-raft/core/confirm_lead.c natsd-raft/core/feed.c natsd-raft/core/snapshot.c natsd-raft/core/space.c \
 	natsd-raft/core/entry_backlog.c natsd-raft/core/blockage.c \

@@ -44,8 +44,8 @@
 
 /*
  * Programs work together only if their stamps are equal.  CTL_VERSION grows with every change of
- * the control messages, of keep.h, key_op.h and lookup.h, and of what natsd-js keeps in the memory
- * that STORE hands over.
+ * the control messages, of keeper_message.h, key_op.h and lookup.h, and of what natsd-js keeps in
+ * the memory that STORE hands over.
  *
  * What only the supervisor and the front exchange has CTL_FRONT_VERSION instead, which the front's HELLO
  * adds to the first byte of the stamp.  A front serves the supervisors from CTL_FRONT_OLDEST to its own
@@ -117,7 +117,7 @@ enum ctl_store {
 	CTL_STORE_OCSP_DIR,	/* the keeper's directory of OCSP responses about peers */
 	CTL_STORE_STAPLE_DIR,	/* and that of staples */
 	CTL_STORE_OCSP_LINK,	/* like the next, for those responses */
-	CTL_STORE_KEEPER,	/* after GO: a socket between the front and the keeper (keep.h) */
+	CTL_STORE_KEEPER,	/* after GO: a socket between the front and the keeper (keeper_message.h) */
 	CTL_STORE_LOOKUP_HOSTS, /* after GO: a socket between the front and natsd-lookup (lookup.h) */
 	CTL_STORE_LOOKUP_HTTP,	/* likewise; each belongs to one thread of the front */
 	CTL_STORE_LOOKUP_KEY,	/* after GO: natsd-lookup's channel to the key of resolver_tls */

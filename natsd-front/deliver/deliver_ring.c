@@ -7,9 +7,9 @@
 
 #include "natsd-front/conn/pending_links.h"
 #include "natsd-front/deliver/confirm.h"
-#include "natsd-front/deliver/job.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/queue_job.h"
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 #include "natsd-front/worker/call.h"

@@ -4,7 +4,7 @@
 #include <event2/event.h>
 
 #include "common/base/log.h"
-#include "common/message/keep.h"
+#include "common/message/keeper_message.h"
 #include "natsd-front/ocsp/cache.h"
 #include "natsd-front/worker/shared.h"
 

@@ -18,7 +18,7 @@
 
 #include "common/base/log.h"
 #include "common/base/name_list.h"
-#include "common/message/keep.h"
+#include "common/message/keeper_message.h"
 #include "natsd-front/account/claimed.h"
 #include "natsd-front/net/lookup_link.h"
 #include "natsd-front/resolver/resolver.h"

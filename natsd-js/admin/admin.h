@@ -3,13 +3,13 @@
  *
  *	api.c		the table of requests; their checks, counting and audit events
  *	api_routing.c		which server of a cluster answers
- *	api_*.c		the handlers (serve/api_call.h), which reach streams through directory.h
- *	loaded.c	implements directory.h for a single server; meta*.c for a cluster
+ *	api_*.c		the handlers (serve/api_call.h), which reach streams through asset_directory.h
+ *	loaded.c	implements asset_directory.h for a single server; meta*.c for a cluster
  */
 #ifndef NATSD_JS_ADMIN_ADMIN_H
 #define NATSD_JS_ADMIN_ADMIN_H
 
-#include "natsd-js/admin/directory.h"
+#include "natsd-js/admin/asset_directory.h"
 #include "natsd-js/consumer/consumer.h"
 
 struct asset;

@@ -17,7 +17,7 @@ struct api_call {
 	struct jetstream *js;
 	struct js_account *account;
 	struct request *rq;
-	const struct directory *directory; /* admin/directory.h */
+	const struct directory *directory; /* admin/asset_directory.h */
 	struct group *authority;	   /* whose leader handles it; NULL: there is no cluster */
 	struct str stream, consumer;	   /* the names in the subject */
 	struct json_out *j;		   /* inside the reply's object, behind its type */

@@ -124,7 +124,7 @@ void state_write_commit(struct raft *); /* saves the commit index; no message aw
 /* Records that the end of the log was removed, so that a restart does not bring it back. */
 void state_write_cut(struct raft *);
 
-/* members.c */
+/* membership.c */
 typedef enum raft_support support_fn(const struct raft *, const struct raft_peer *, uint64_t);
 bool members_agree(const struct raft *, support_fn *, uint64_t argument);
 struct raft_peer *members_find(const struct raft *, uint64_t id);

@@ -13,7 +13,7 @@
 #include <dirent.h>
 
 #include "common/jwt/trust.h"
-#include "common/message/keep.h"
+#include "common/message/keeper_message.h"
 
 struct jwt_dir {
 	int fd;

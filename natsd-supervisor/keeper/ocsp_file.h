@@ -8,7 +8,7 @@
 #define SUPERVISOR_KEEPER_OCSP_FILE_H
 
 #include "common/base/err.h"
-#include "common/message/keep.h"
+#include "common/message/keeper_message.h"
 #include "natsd-supervisor/keeper/staple_dir.h"
 
 struct ocsp_file {

@@ -5,7 +5,7 @@
 #include "common/base/cursor.h"
 #include "common/crypto/ocsp_table.h"
 #include "common/jwt/jwt.h"
-#include "common/message/keep.h"
+#include "common/message/keeper_message.h"
 
 #define HEAD_BYTES 6u
 

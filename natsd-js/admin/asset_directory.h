@@ -1,5 +1,5 @@
 /*
- * directory - the streams and consumers of an account, as the API's handlers read and change them.
+ * asset_directory - the streams and consumers of an account, as the API's handlers read and change them.
  *
  * Each request is decided by one function, whichever directory its call has:
  *
@@ -10,8 +10,8 @@
  * A stream or consumer is a pointer that only its directory reads.  Functions that return int give 0, or
  * -1 with call->why; they may also defer the request.
  */
-#ifndef NATSD_JS_ADMIN_DIRECTORY_H
-#define NATSD_JS_ADMIN_DIRECTORY_H
+#ifndef NATSD_JS_ADMIN_ASSET_DIRECTORY_H
+#define NATSD_JS_ADMIN_ASSET_DIRECTORY_H
 
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/serve/api_call.h"

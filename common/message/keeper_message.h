@@ -1,5 +1,5 @@
 /*
- * keep - the messages between natsd-front and the keeper, over a stream socket.
+ * keeper_message - the messages between natsd-front and the keeper, over a stream socket.
  *
  *	| type u8 | length of the account u8 | length of the text u32 | account | text |
  *
@@ -9,8 +9,8 @@
  * The OCSP cache has a socket of its own.  Each side begins with the responses that it has, which
  * the keeper ends with DONE.  Then the front sends its changes, and gets no answers.
  */
-#ifndef COMMON_MESSAGE_KEEP_H
-#define COMMON_MESSAGE_KEEP_H
+#ifndef COMMON_MESSAGE_KEEPER_MESSAGE_H
+#define COMMON_MESSAGE_KEEPER_MESSAGE_H
 
 #include "common/base/str.h"
 

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-front/deliver/job.h"
+#include "natsd-front/deliver/queue_job.h"
 
 #include "natsd-front/deliver/queue.h"
 #include "natsd-front/deliver/trail.h"

@@ -1,9 +1,9 @@
 /*
- * job - the part of a record between workers (struct local_job) that lets the receiver choose another queue
- * member, or send another server's message on.
+ * queue_job - the part of a record between workers (struct local_job) that lets the receiver choose
+ * another queue member, or send another server's message on.
  */
-#ifndef FRONT_DELIVER_JOB_H
-#define FRONT_DELIVER_JOB_H
+#ifndef FRONT_DELIVER_QUEUE_JOB_H
+#define FRONT_DELIVER_QUEUE_JOB_H
 
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/fan.h"
