@@ -276,7 +276,7 @@ class Tree:
 
     def __init__(self, build, top):
         self.top = top
-        self.flags = ["-std=gnu17", "-O1", "-w", "-I" + build, "-I."]
+        self.flags = ["-std=gnu23", "-O1", "-w", "-I" + build, "-I."]
         self.mutated = []
         self.libs = [*(os.path.join(build, name) for name in LIBRARIES),
                      *flags("check", "libxxhash", "libzstd", "libcrypto", "libsodium"), "-llmdb", "-lpthread"]
