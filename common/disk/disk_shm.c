@@ -141,7 +141,7 @@ trim(struct shm_disk *d, struct node *n, uint64_t size)
 	return (shm_chunks_fit(&d->chunks, &n->chunks, n->slot, size));
 }
 
-/* Makes room up to `end`, with zeros between the file's size and `at`.  A sparse object has both. */
+/* Allocates the file up to `end`, and zeroes the gap between its size and `at`.  A sparse shared-memory object needs neither. */
 static int
 extend(struct shm_disk *d, struct node *n, uint64_t at, uint64_t end)
 {

@@ -208,7 +208,7 @@ work(struct hub *h)
 	return (more);
 }
 
-/* One reading of the clock for each turn is enough: sleep takes no time, and polling is taken off. */
+/* Records the last turn's CPU time, without that of polling.  One reading is enough, since this clock stops during sleep. */
 static void
 measure_turn(struct hub_turns *t)
 {

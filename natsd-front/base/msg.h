@@ -45,7 +45,7 @@ struct msg_origin {
 	const struct str *queues; /* the groups to be served, sorted by sort_by_str() */
 	size_t nqueues;
 	struct str trail;   /* not empty: it is for its one group alone (deliver/trail.h) */
-	struct str way_back; /* deliver/way_back.h; empty: none */
+	struct str way_back; /* where it returns if no queue member takes it (deliver/way_back.h); may be empty */
 	struct str unmapped; /* its subject before a mapping at a leaf connection; empty: it was not mapped */
 	bool *offered;	    /* with a way back, [nqueues]: the group has members here; may be NULL */
 	uint64_t no_echo;   /* trail_no_echo() of its publisher; 0: none */

@@ -45,7 +45,7 @@ struct link_withdrawal {
 	uint8_t peer_forwardings;
 	/* Ours, oldest first.  Further withdrawals join the second, so they do not delay the first. */
 	struct link_forwarding {
-		uint64_t round; /* we send "PING done" when this result of receipts_ask() is in; 0: none */
+		uint64_t round; /* from receipts_ask(); we send "PING done" when that round is complete; 0: none */
 		size_t bytes;	/* its share of server_link.withdrawn */
 	} forwardings[2];
 };

@@ -8,7 +8,7 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
 
-/* ---- the count ---- */
+/* ---- before a hand-over: whether JetStream answers ---- */
 
 static bool
 has_device(const struct mqtt_tenant *t)
