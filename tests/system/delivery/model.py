@@ -71,6 +71,18 @@ class Model:
 		# A name that a nearer member has taken is not passed on, so a group is safe only if the request can name no other.
 		return [party for party in audience if party.group and party.account == "A" and named - {party.group}]
 
+	def returned_by_nats_server(self, audience):
+		"""A nats-server does not know that a job came from its hub, unless that has a cluster name.  Without a member of its own,
+		it chooses between those below it and those of the hub, which takes a returned job for a new message."""
+		members = [party for party in audience if party.group]
+		for site in self.plan.sites:
+			if site.foreign and site.hub and self.plan.is_alone(site.hub):
+				here = {party.group for party in members if party.site is site}
+				below = {party.group for party in members if party.site.is_below(site)}
+				if (below - here) & {party.group for party in members if not party.site.is_below(site)}:
+					return True
+		return False
+
 	def hubs_above(self, zone):
 		"""The servers by which the messages of account B in this zone enter the zone HUBS."""
 		hubs = [hub for site in self.plan.sites if site.zone == zone for hub in site.uplinks("B")]
@@ -98,7 +110,7 @@ class Model:
 		self.copies[key] += 1
 		if audience.get(party) != subject:
 			self.faults.append(f"{party} got {number} of {publisher} on {subject}, which is not for it")
-		elif self.copies[key] > 1 and (self.exact or party.group):
+		elif self.copies[key] > 1 and (party.group or (self.exact and not self.returned_by_nats_server(audience))):
 			self.faults.append(f"{party} got a second copy of {number} of {publisher} on {subject}")
 		elif not party.group and (self.exact or not party.visitor):  # a visitor may get only the second copy
 			self.arrivals[party, publisher].append(number)
