@@ -32,7 +32,7 @@ tests_sim_cluster_natsd_js_LDADD = $(natsd_js_natsd_js_LDADD)
 
 tests_sim_cluster_natsd_raft_SOURCES = $(natsd_raft_natsd_raft_SOURCES) $(SIM_SHIM) tests/sim/cluster/shim/raft.c
 tests_sim_cluster_natsd_raft_LDFLAGS = $(AM_LDFLAGS) $(SIM_SHIM_WRAPS) \
-	-Wl,--wrap=raft_host_new,--wrap=raft_read,--wrap=raft_evict,--wrap=raft_rescue,--wrap=raft_store_delete
+	-Wl,--wrap=raft_host_new,--wrap=raft_read,--wrap=raft_evict,--wrap=raft_rescue,--wrap=raft_stop,--wrap=raft_store_delete
 tests_sim_cluster_natsd_raft_LDADD = $(natsd_raft_natsd_raft_LDADD)
 
 tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/rings.c \

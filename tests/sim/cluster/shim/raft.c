@@ -165,10 +165,16 @@ WRAP(void, raft_read, (struct raft *g, uint64_t token))
 	real_raft_read(g, token);
 }
 
-/* The core reports changes at the end of a turn, and so never those of the turn that deletes the group. */
+/* The core reports changes at the end of a turn, and so never those of the turn that stops the group. */
+WRAP(void, raft_stop, (struct raft *g))
+{
+	if (g->touched)
+		sight_state(g);
+	real_raft_stop(g);
+}
+
 WRAP(void, raft_store_delete, (struct stored_group *g))
 {
-	sight_state(g->raft);
 	(void)sight(g->raft, SEEN_DELETED);
 	real_raft_store_delete(g);
 }
