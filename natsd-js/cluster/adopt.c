@@ -59,19 +59,19 @@ host_cancel_restore(struct asset *a)
 }
 
 /* Starts a restored consumer from the state in its assignment, as every member does.  The first leader of a replicated
- * one logs that state.  A nats-server or an earlier natsd does not, so the ledger has it from the start. */
+ * one logs that state.  A nats-server or an earlier natsd does not, so the replica keeps it as the base of its log. */
 static void
 take_assigned_state(struct js_consumer *c, const struct assignment *as)
 {
-	founding_read_assigned(c->replica, as);
-	consumer_take_ledger(c, &c->replica->ledger);
+	struct replica *r = c->replica;
+
+	founding_read_assigned(r, as);
+	consumer_take_ledger(c, &r->ledger);
 	consumer_complete_rewrite(c);
-	if (as->group.peers.n > 1) {
-		c->replica->ledger.is_unlogged = c->replica->ledger.started;
-		c->replica->group.compaction.entries = UINT32_MAX / 2;
-	} else {
-		ledger_free(&c->replica->ledger);
-	}
+	if (as->group.peers.n > 1)
+		founding_keep_base(r);
+	else
+		ledger_free(&r->ledger);
 }
 
 void

@@ -3,7 +3,7 @@
  * nobody meanwhile, but its messages may go.  Those changes are noted, and logged behind the snapshot.
  *
  * If all members have lost the log, the snapshot is made of the ledger that this one still has.  So is that of
- * a restored consumer, whose ledger comes from its assignment.
+ * a restored consumer, whose ledger comes from its assignment or from the base that its replica has kept.
  */
 #include "config.h"
 
@@ -78,6 +78,34 @@ founding_read_assigned(struct replica *r, const struct assignment *as)
 		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
 	saved_consumer_free(saved);
 	buf_free(&entry);
+}
+
+void
+founding_keep_base(struct replica *r)
+{
+	if (!r->ledger.started)
+		return;
+	r->base = BUF_UNBOUNDED;
+	STEPS_UNIT((void)ledger_encode(&r->ledger, js_clocks(r->stream->js), &r->base));
+	replica_changed(r);
+	/* A base that is too large for the replica's record is durable only as a snapshot in the log. */
+	r->group.compaction.entries = UINT32_MAX / 2;
+}
+
+void
+founding_read_base(struct replica *r)
+{
+	if (r->base.len > 0)
+		STEPS_UNIT((void)ledger_decode(&r->ledger, js_clocks(r->stream->js), buf_str(&r->base)));
+}
+
+void
+founding_drop_base(struct replica *r)
+{
+	if (r->base.len == 0)
+		return;
+	buf_free(&r->base);
+	replica_changed(r);
 }
 
 void

@@ -242,7 +242,7 @@ copy_ledger(struct replica *r)
 static bool
 needs_snapshot(const struct replica *r)
 {
-	return (r->logging == LOGGING_PARTIAL || r->ledger.is_unlogged ||
+	return (r->logging == LOGGING_PARTIAL || r->base.len > 0 ||
 	    (!r->ledger.started && r->consumer->progress.delivered.number != 0));
 }
 
@@ -416,6 +416,9 @@ apply_item(struct group *g, const struct log_item *item)
 	if (result != RESULT_OK)
 		return (replica_reject(r, op));
 	replica_track_logged(r, item);
+	/* The snapshot of a compaction may be this member's alone, and the leader's log may still begin without one. */
+	if (item->type == ITEM_SNAPSHOT && item->index > g->status.snapshot)
+		founding_drop_base(r);
 	if (r->ledger.started && !started)
 		consumer_start_is_logged(r);
 	if (r->ledger.replaying) {
@@ -432,17 +435,19 @@ apply_item(struct group *g, const struct log_item *item)
 	return (RESULT_OK);
 }
 
-/* A nats-server or an earlier natsd begins a restored consumer's log without a snapshot.  Its items then build on the
- * state in the assignment.  An update of the assignment drops that state, so this member soon takes a snapshot. */
+/* Starts the ledger for a log that begins without a snapshot.  If the consumer was restored, the items build on its
+ * first state.  An earlier release has kept no base, so the assignment is asked too, although an update drops the state
+ * from it. */
 static void
-begin_from_assignment(struct replica *r)
+begin_ledger(struct replica *r)
 {
-	const struct assignment *as = replica_assignment(r);
+	const struct assignment *as;
 
-	if (as == NULL || as->state.n == 0)
+	founding_read_base(r);
+	if (r->base.len > 0 || (as = replica_assignment(r)) == NULL || as->state.n == 0)
 		return;
 	STEPS_UNIT(founding_read_assigned(r, as));
-	r->group.compaction.entries = UINT32_MAX / 2;
+	founding_keep_base(r);
 }
 
 /* Applies a committed item of a consumer's Raft log.  After this server has lost the log, it
@@ -460,7 +465,7 @@ apply(struct group *g, const struct log_item *item)
 		r->ledger.replaying = true;
 	}
 	if (item->type == ITEM_NORMAL && !r->ledger.started)
-		begin_from_assignment(r);
+		begin_ledger(r);
 	return (apply_item(g, item));
 }
 

@@ -212,7 +212,6 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct ledg
 		return (0);
 	}
 	l->started = true;
-	l->is_unlogged = false;
 	l->acked_from = 0;
 	if (l->copy.list != NULL)
 		deliveries_free(&l->copy);
@@ -307,7 +306,6 @@ replace_progress(struct ledger *l, struct progress *by, const struct saved_state
 	l->bounded = s->bounds.next_seq != 0;
 	l->filters_hash = filters_hash;
 	l->started = true;
-	l->is_unlogged = false;
 }
 
 void

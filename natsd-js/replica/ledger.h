@@ -27,7 +27,6 @@
 
 struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	bool started;
-	bool is_unlogged; /* taken from a restored consumer's assignment; the log has not changed it yet */
 	bool replaying; /* a later item may reset it, so it has finished with no message */
 	bool may_be_reset; /* the replay has passed a reset, or a snapshot that may follow one */
 	bool bounded;	/* a natsd has logged the bounds; else only next_seq is known */

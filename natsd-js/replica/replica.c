@@ -91,6 +91,7 @@ replica_free(struct replica *r)
 	endpoints_close(&r->endpoints);
 	timer_stop(&r->stream->lane->timers, &r->timer);
 	lane_clean(r->stream->lane, &r->dirty);
+	buf_free(&r->base);
 	free(r);
 }
 
@@ -102,6 +103,7 @@ delete_group(struct replica *r)
 		group_delete(r->stream->js, str_of(r->name));
 	r->group.applied = (struct log_position){ .index = 0 };
 	replica_set_logging(r, LOGGING_NONE);
+	buf_free(&r->base);
 	if (r->consumer != NULL)
 		return;
 	r->log.failed = r->log.noted_term = r->log.consumers_agreed_term = r->log.configured = 0;
@@ -556,8 +558,11 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 
 	g->ops = r->consumer == NULL ? &stream_group_ops : &consumer_group_ops;
 	g->lane = r->stream->lane;
-	if (r->consumer != NULL)
+	if (r->consumer != NULL) {
+		if (!r->ledger.started)
+			founding_read_base(r);
 		r->ledger.replaying = true;
+	}
 	g->copy_term = r->consumer == NULL ? r->log.noted_term : 0;
 	g->unsynced = r->consumer == NULL && !memory && g->js->options->js_sync_interval > 0;
 	g->compact_entries = r->consumer == NULL ? 65536 : 8192;

@@ -246,6 +246,9 @@ struct replica {
 	uint64_t assigned; /* meta log index of the assignment that was last carried out */
 	char name[GROUP_NAME_MAX + 1];
 	enum logging logging;
+	/* A restored consumer's first state, as a snapshot; empty once a leader has logged a later
+	 * one.  A nats-server or an earlier natsd logs only the changes to it. */
+	struct buf base;
 	enum start start;
 	struct dirty dirty;
 
@@ -604,10 +607,16 @@ struct founding {
 /* founding_advance - builds, in slices, the snapshot with which an existing consumer begins a Raft
  * log (r->founding).
  * founding_read_assigned - sets the ledger to the state in a restored consumer's assignment.
+ * founding_keep_base - keeps the ledger's present state as r->base.
+ * founding_read_base - sets the ledger to r->base, if there is one.
+ * founding_drop_base - the log no longer needs r->base.
  * founding_track - records that meanwhile the consumer has dropped this delivery or, with NULL, has
  * moved its position.  Does nothing if no snapshot is being built. */
 enum result founding_advance(struct replica *);
 void founding_read_assigned(struct replica *, const struct assignment *);
+void founding_keep_base(struct replica *);
+void founding_read_base(struct replica *);
+void founding_drop_base(struct replica *);
 void founding_track(struct replica *, const struct position *);
 void founding_free(struct replica *);
 

@@ -33,6 +33,28 @@ put(const struct replica *r, struct str value)
 	return (js_stream_flush(r->stream, (struct str){ key, (size_t)(at - key) }, value));
 }
 
+/* The part of r->base that is stored: all, if it fits into the record. */
+static struct str
+stored_base(const struct replica *r)
+{
+	return (r->base.len <= SMALL_VALUE_MAX - STATE_BYTES ? buf_str(&r->base) : STR_NONE);
+}
+
+static enum result
+put_record(const struct replica *r, struct str fields)
+{
+	struct buf record = BUF_UNBOUNDED;
+	enum result result;
+
+	if (stored_base(r).n == 0)
+		return (put(r, fields));
+	must(buf_add_str(&record, fields));
+	must(buf_add_str(&record, stored_base(r)));
+	result = put(r, buf_str(&record));
+	buf_free(&record);
+	return (result);
+}
+
 /* Where applying the log resumes after a restart.  An open atomic batch and a consumer's committed
  * state are only in memory, so their items are applied again.  So is a replayed configuration. */
 static struct log_position
@@ -95,7 +117,7 @@ flush(struct dirty *d)
 	    js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0) != RESULT_OK)
 		return (WAIT_ROOM);
 	if ((r->consumer != NULL && replica_lacks_start(r) && consumer_flush_start_label(r->consumer, true) != RESULT_OK) ||
-	    put(r, (struct str){ bytes, wr_len(&out) }) != RESULT_OK)
+	    put_record(r, (struct str){ bytes, wr_len(&out) }) != RESULT_OK)
 		return (WAIT_ROOM);
 	return (r->consumer == NULL ? RESULT_OK : consumer_flush_start_label(r->consumer, replica_lacks_start(r)));
 }
@@ -108,7 +130,7 @@ replica_changed(struct replica *r)
 	if (r->dirty.listed)
 		return;
 	r->dirty.flush = flush;
-	lane_dirty(r->stream->lane, &r->dirty, STATE_BYTES + STORE_CHANGE_BYTES);
+	lane_dirty(r->stream->lane, &r->dirty, STATE_BYTES + stored_base(r).n + STORE_CHANGE_BYTES);
 }
 
 enum result
@@ -160,6 +182,10 @@ load(void *stream, struct str consumer, struct str value)
 			r->log.revivals[i].time = (int64_t)rd_u64(&in);
 		}
 		r->log.was_loaded = !stream_is_new(s->stored);
+	} else if (rd_left(&in) > 0) {
+		r->base = BUF_UNBOUNDED;
+		must(buf_add_str(&r->base, rd_bytes(&in, rd_left(&in))));
+		steps_take_bytes(r->base.len);
 	}
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
 	if ((flags & STATE_LOGGED) && r->name[0] != '\0')

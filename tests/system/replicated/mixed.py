@@ -5,6 +5,7 @@ Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 """
 
 import contextlib
+import itertools
 import os
 import shutil
 
@@ -388,6 +389,34 @@ def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_through_an_u
 		c.js.consumer(ack_wait=3600 * SECOND, description="updated")
 		c.js.fetch()
 		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
+
+
+@case
+def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_in_any_order():
+	"""An update drops the state from the assignment, and the leader's log does not have it."""
+	def update():
+		c.js.consumer(ack_wait=3600 * SECOND, description="updated")
+
+	def deliver():
+		c.js.fetch()
+		c.agreed_state("S.C")
+
+	def lose_log():
+		ours.kill_role("js")  # it replays its own snapshot, which must not replace the stored state
+		c.recover()
+		ours.finish()
+		shutil.rmtree(ours.data / "natsd-raft")
+		c.recover()
+		c.elect(peer, "S.C")
+
+	for events in itertools.permutations((update, deliver, lose_log)):
+		with cluster("sdd") as c:
+			peer, ours, _ = c.servers
+			restore_under_nats_server(c)
+			for event in events:
+				event()
+			c.elect(ours, "S.C")
+			equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3}, ", ".join(event.__name__ for event in events))
 
 
 @case
