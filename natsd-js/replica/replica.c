@@ -15,7 +15,6 @@
 #define ELECTION_NS	 (10 * NS_PER_S) /* time allowed for a group's first election */
 #define QUORUM_LOST_NS	 (5 * NS_PER_S)
 #define QUORUM_ADVICE_NS (20 * NS_PER_S)
-#define RELEASE_STEPS	 64u
 
 static void on_timer(struct timer *);
 
@@ -46,8 +45,8 @@ replica_new(struct js_stream *s, struct js_consumer *c)
 	return (r);
 }
 
-static void
-close_group(struct replica *r)
+void
+replica_close_group(struct replica *r)
 {
 	migration_free(r);
 	founding_free(r);
@@ -70,7 +69,7 @@ replica_free(struct replica *r)
 	/* Give up the leadership, unless natsd-js is only restarting and will keep it. */
 	if (r->stream->js->announced)
 		group_observe(&r->group, true, true);
-	close_group(r);
+	replica_close_group(r);
 	if (r->consumer == NULL)
 		walk_reset(&r->log.released);
 	letters_stop(r);
@@ -93,31 +92,6 @@ replica_free(struct replica *r)
 	lane_clean(r->stream->lane, &r->dirty);
 	buf_free(&r->base);
 	free(r);
-}
-
-static void
-delete_group(struct replica *r)
-{
-	close_group(r);
-	if (replica_has_log(r))
-		group_delete(r->stream->js, str_of(r->name));
-	r->group.applied = (struct log_position){ .index = 0 };
-	replica_set_logging(r, LOGGING_NONE);
-	buf_free(&r->base);
-	if (r->consumer != NULL)
-		return;
-	r->log.failed = r->log.noted_term = r->log.consumers_agreed_term = r->log.configured = 0;
-	replica_sync(r, SYNC_REOPENED);
-}
-
-void
-replica_delete(struct replica *r, bool announce)
-{
-	if (!announce)
-		replica_set_duty(r, DUTY_FOLLOW);
-	delete_group(r);
-	if (r->consumer != NULL)
-		(void)replica_forget(r);
 }
 
 void
@@ -307,8 +281,8 @@ replica_is_leaderless(const struct replica *r)
 	    g->js->now - (g->leader_since != 0 ? r->cluster->started_at : g->opened_at) > ELECTION_NS);
 }
 
-static bool
-is_only_member(const struct replica *r)
+bool
+replica_is_only_member(const struct replica *r)
 {
 	struct peers members = group_peers(&r->group, PEER_MEMBER);
 
@@ -441,7 +415,7 @@ replica_group_changed(struct replica *r)
 {
 	const struct group *g = &r->group;
 	bool expected = group_is_elected(g) ||
-	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
+	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || replica_is_only_member(r)));
 
 	fitness_review(r);
 	/* This copy waits while another server restores the stream from a backup.  End the wait
@@ -549,8 +523,8 @@ traffic_account(const struct replica *r)
 	return (a->limits.owns_traffic ? a->id : ACCOUNT_SYSTEM);
 }
 
-static void
-open_group(struct replica *r, const struct peers *peers, uint32_t options)
+void
+replica_open_group(struct replica *r, const struct peers *peers, uint32_t options)
 {
 	struct group *g = &r->group;
 	bool memory = r->stream->lane->index == STORAGE_MEMORY ||
@@ -579,82 +553,18 @@ replica_replay(struct replica *r)
 
 	peers_add(&members, r->cluster->self);
 	replica_set_duty(r, DUTY_FOLLOW);
-	close_group(r);
+	replica_close_group(r);
 	replica_sync(r, SYNC_REOPENED);
 	r->log.failed = 0;
 	replica_changed(r);
-	open_group(r, &members, 0);
+	replica_open_group(r, &members, 0);
 }
 
 void
 replica_open_offline(struct replica *r, const struct membership *m)
 {
 	if (r->group.id == 0 && replica_has_log(r) && strcmp(m->name, r->name) == 0)
-		open_group(r, &m->peers, GROUP_OBSERVER | (m->desired.set ? GROUP_JOINING : 0));
-}
-
-/* Returns RESULT_OK once the replica's Raft log may be deleted: its committed entries are applied,
- * and their effects are durable in the store.  If this server is the group's last member, the log
- * may be the only record of acknowledged changes. */
-static enum result
-drain(struct replica *r)
-{
-	struct lane *lane = r->stream->lane;
-	enum result result;
-
-	if (r->group.id == 0)
-		open_group(r, &(struct peers){ 1, { r->cluster->self } }, 0);
-	if (!r->group.known)
-		return (WAIT_PEER);
-	if (r->departure == DEPARTURE_NONE)
-		r->departure = DEPARTURE_DRAINING;
-	replica_update_parking(r);
-	if (r->group.applied.index < r->group.status.commit && !r->group.observer)
-		return (WAIT_PEER);
-	if (is_only_member(r) && !r->group.observer &&
-	    (!r->group.leading || !group_is_drained(&r->group) || fifo_size(&r->group.held) > 0)) {
-		r->left_commit = 0;
-		return (WAIT_PEER);
-	}
-	if (r->left_commit == 0) {
-		if (r->consumer != NULL && (result = consumer_log_leave(r)) != RESULT_OK)
-			return (result);
-		r->left_commit = lane->open;
-		lane_hurry(lane);
-	}
-	return (lane->durable >= r->left_commit ? RESULT_OK : WAIT_ROOM);
-}
-
-/* Applies the Raft log and then deletes it.  The log is opened if need be, because a consumer's
- * committed state is stored nowhere else. */
-static enum result
-leave_group(struct replica *r)
-{
-	const struct group *g = &r->group;
-	enum result result;
-
-	if (g->id == 0)
-		open_group(r, &(struct peers){ 1, { r->cluster->self } }, GROUP_OBSERVER);
-	if (r->consumer != NULL && r->failure == NULL && g->applied.index < g->status.commit &&
-	    !(g->status.state & (GROUP_LEARNER | GROUP_FAILED)))
-		return (WAIT_PEER);
-	if ((result = drain(r)) == RESULT_OK)
-		delete_group(r);
-	return (result);
-}
-
-enum result
-replica_release(struct replica *r)
-{
-	enum result result;
-
-	steps_take(RELEASE_STEPS);
-	replica_withdraw(r);
-	if ((replica_has_log(r) && (result = leave_group(r)) != RESULT_OK) ||
-	    (result = lane_room(r->stream->lane, 0)) != RESULT_OK || (result = replica_forget(r)) != RESULT_OK)
-		return (result);
-	replica_free(r);
-	return (RESULT_OK);
+		replica_open_group(r, &m->peers, GROUP_OBSERVER | (m->desired.set ? GROUP_JOINING : 0));
 }
 
 static bool
@@ -743,7 +653,7 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 		options = (created || r->joined_commit != 0 ? GROUP_NEW : 0) | (preferred ? GROUP_PREFERRED : 0);
 	else if (was_never_member(r, m))
 		options = GROUP_NEW;
-	open_group(r, &m->peers, options);
+	replica_open_group(r, &m->peers, options);
 	return (RESULT_OK);
 }
 
@@ -755,12 +665,8 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	bool was_alone = !replica_has_log(r) && r->name[0] != '\0' && !replica_lacks_start(r);
 	enum result result;
 
-	if (replica_has_log(r) && (!logged || strcmp(m->name, r->name) != 0)) {
-		if ((result = drain(r)) != RESULT_OK)
-			return (result);
-		replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
-		delete_group(r);
-	}
+	if (replica_has_log(r) && (!logged || strcmp(m->name, r->name) != 0) && (result = replica_leave_log(r)) != RESULT_OK)
+		return (result);
 	r->departure = DEPARTURE_NONE;
 	r->left_commit = 0;
 	r->created = as->created;

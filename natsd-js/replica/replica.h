@@ -352,20 +352,19 @@ replica_blame_crashes(const struct replica *r, enum work work)
 /* replica_new - creates a follower for the consumer or, if that is NULL, for the stream. */
 struct replica *replica_new(struct js_stream *, struct js_consumer *);
 void replica_free(struct replica *); /* keeps the Raft log and the stored state */
-/* replica_delete - removes the Raft log and stored state of a replica whose stream or consumer is
- * about to be deleted.  Without `announce` it first stops leading, so that no advisory is
- * published. */
-void replica_delete(struct replica *, bool announce);
+/* replica_open_group - opens the Raft group `name`, which has these members if its log names none.
+ * replica_close_group - frees all that the replica holds for its group; the log stays.
+ * replica_is_only_member - whether the group has no member but this server. */
+void replica_open_group(struct replica *, const struct peers *, uint32_t options);
+void replica_close_group(struct replica *);
+bool replica_is_only_member(const struct replica *);
 /* replica_retire - stops the replica from serving and leading, and keeps its messages. */
 void replica_retire(struct replica *);
 
 /* replica_set_tenure - sets whether a stream's copy is assigned here, and withdraws it if not.
- * replica_withdraw - takes an unassigned stream, or one of its consumers, out of service.
- * replica_release - frees an unassigned replica, and deletes its Raft log and its stored record.  A
- * consumer keeps what its log has committed. */
+ * replica_withdraw - takes an unassigned stream, or one of its consumers, out of service. */
 void replica_set_tenure(struct replica *, enum tenure);
 void replica_withdraw(struct replica *);
-enum result replica_release(struct replica *);
 
 /* successor_ask - for a copy that has left its group: starts or continues the check that the stream's
  *	leader has all of its messages.  If it has, the copy is considered for deletion again.
@@ -442,6 +441,18 @@ enum result replica_reject(struct replica *, unsigned op);
 
 /* replica_is_leaderless - its group has no leader, and has had time to elect one. */
 bool replica_is_leaderless(const struct replica *);
+
+/* ---- replica_leave.c ---- */
+
+/* replica_delete - removes the Raft log and stored state of a replica whose stream or consumer is
+ * about to be deleted.  Without `announce` it first stops leading, so that no advisory is
+ * published. */
+void replica_delete(struct replica *, bool announce);
+/* replica_release - frees an unassigned replica, and deletes its Raft log and its stored record.  A
+ * consumer keeps what its log has committed. */
+enum result replica_release(struct replica *);
+/* replica_leave_log - applies the Raft log and leaves its group, for a copy that stays assigned here. */
+enum result replica_leave_log(struct replica *);
 
 /* ---- step_down.c ---- */
 
