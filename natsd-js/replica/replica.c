@@ -70,6 +70,7 @@ replica_free(struct replica *r)
 	if (r->stream->js->announced)
 		group_observe(&r->group, true, true);
 	replica_close_group(r);
+	replica_delete_left_log(r);
 	if (r->consumer == NULL)
 		walk_reset(&r->log.released);
 	letters_stop(r);
@@ -530,6 +531,8 @@ replica_open_group(struct replica *r, const struct peers *peers, uint32_t option
 	bool memory = r->stream->lane->index == STORAGE_MEMORY ||
 	    (r->consumer != NULL && r->consumer->config->mem_storage);
 
+	if (r->left_log != NULL && strcmp(r->left_log->name, r->name) == 0)
+		replica_delete_left_log(r);
 	g->ops = r->consumer == NULL ? &stream_group_ops : &consumer_group_ops;
 	g->lane = r->stream->lane;
 	if (r->consumer != NULL) {
@@ -696,5 +699,5 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	fitness_review(r);
 	replica_changed(r);
 	replica_due(r, r->stream->js->now);
-	return (RESULT_OK);
+	return (replica_finish_leaving(r));
 }

@@ -293,6 +293,7 @@ struct replica {
 	struct founding *founding;
 	/* The running transfer of a consumer's state for a backup, or NULL. */
 	struct saving *saving;
+	struct left_log *left_log;   /* a Raft log that is still to be deleted, or NULL */
 	struct migration *migration; /* the running change of the group's members, or NULL */
 	struct letters *letters;     /* the dead letters that a consumer is sending, or NULL */
 	/* A stream's record of the dead letters that it has stored, so that none is stored
@@ -451,8 +452,19 @@ void replica_delete(struct replica *, bool announce);
 /* replica_release - frees an unassigned replica, and deletes its Raft log and its stored record.  A
  * consumer keeps what its log has committed. */
 enum result replica_release(struct replica *);
-/* replica_leave_log - applies the Raft log and leaves its group, for a copy that stays assigned here. */
+
+struct left_log {
+	uint64_t commit; /* of the stream's lane; it stores that the replica has left the group */
+	char name[GROUP_NAME_MAX + 1];
+};
+
+/* replica_leave_log - applies the Raft log and leaves its group, for a copy that stays assigned here.
+ * replica_finish_leaving - deletes that log, once the replica's record no longer names it.  Otherwise
+ * a restart would open the group empty, and begin a second history beside that of its former members.
+ * replica_delete_left_log - deletes that log without waiting. */
 enum result replica_leave_log(struct replica *);
+enum result replica_finish_leaving(struct replica *);
+void replica_delete_left_log(struct replica *);
 
 /* ---- step_down.c ---- */
 

@@ -7,12 +7,27 @@
 
 #define RELEASE_STEPS 64u
 
-static void
-delete_group(struct replica *r)
+void
+replica_delete_left_log(struct replica *r)
 {
+	if (r->left_log == NULL)
+		return;
+	group_delete(r->stream->js, str_of(r->left_log->name));
+	free(r->left_log);
+	r->left_log = NULL;
+}
+
+/* Ends the replica's use of its Raft log, which becomes r->left_log. */
+static void
+abandon_log(struct replica *r)
+{
+	replica_delete_left_log(r);
 	replica_close_group(r);
-	if (replica_has_log(r))
-		group_delete(r->stream->js, str_of(r->name));
+	if (replica_has_log(r)) {
+		r->left_log = must_alloc(sizeof(*r->left_log));
+		r->left_log->commit = r->stream->lane->open;
+		memcpy(r->left_log->name, r->name, sizeof(r->name));
+	}
 	r->group.applied = (struct log_position){ .index = 0 };
 	replica_set_logging(r, LOGGING_NONE);
 	buf_free(&r->base);
@@ -20,6 +35,13 @@ delete_group(struct replica *r)
 		return;
 	r->log.failed = r->log.noted_term = r->log.consumers_agreed_term = r->log.configured = 0;
 	replica_sync(r, SYNC_REOPENED);
+}
+
+static void
+delete_group(struct replica *r)
+{
+	abandon_log(r);
+	replica_delete_left_log(r);
 }
 
 void
@@ -104,6 +126,17 @@ replica_leave_log(struct replica *r)
 	if (result != RESULT_OK)
 		return (result);
 	replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
-	delete_group(r);
+	abandon_log(r);
+	replica_changed(r);
+	lane_hurry(r->stream->lane);
+	return (RESULT_OK);
+}
+
+enum result
+replica_finish_leaving(struct replica *r)
+{
+	if (r->left_log != NULL && r->stream->lane->durable < r->left_log->commit)
+		return (WAIT_ROOM);
+	replica_delete_left_log(r);
 	return (RESULT_OK);
 }
