@@ -70,7 +70,6 @@ replica_free(struct replica *r)
 	if (r->stream->js->announced)
 		group_observe(&r->group, true, true);
 	replica_close_group(r);
-	replica_delete_left_log(r);
 	if (r->consumer == NULL)
 		walk_reset(&r->log.released);
 	letters_stop(r);
@@ -92,6 +91,7 @@ replica_free(struct replica *r)
 	timer_stop(&r->stream->lane->timers, &r->timer);
 	lane_clean(r->stream->lane, &r->dirty);
 	buf_free(&r->base);
+	free(r->left_log); /* the next start finds that log unused, and deletes it */
 	free(r);
 }
 

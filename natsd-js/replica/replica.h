@@ -7,7 +7,8 @@
  *	stream		changes when an item is committed; the leader acknowledges then.
  *	consumer	changes at once on the leader, whose output waits for the commit.
  *
- *	replica.c		leading and following; joining and leaving a group
+ *	replica.c		leading and following; joining a group
+ *	replica_leave.c		leaving a group, and deleting its log
  *	step_down.c		giving up the lead without leaving a request unanswered
  *	tenure.c		leaving service as an orphan
  *	successor.c		whether a copy that has left its group may be deleted
@@ -396,7 +397,8 @@ struct asset *asset_of(const struct replica *);
 struct replica *asset_replica(const struct asset *);
 
 /* replica_assign - joins, updates or leaves the Raft group as the assignment requires.  created:
- * the stream or consumer is new. */
+ * the stream or consumer is new.  Repeat it until RESULT_OK: it may wait for the store even after
+ * the assignment has taken effect. */
 enum result replica_assign(struct replica *, const struct assignment *, bool created);
 /* replica_assignment - the replica's committed assignment, or NULL. */
 const struct assignment *replica_assignment(const struct replica *);
@@ -453,8 +455,10 @@ void replica_delete(struct replica *, bool announce);
  * consumer keeps what its log has committed. */
 enum result replica_release(struct replica *);
 
-struct left_log {
-	uint64_t commit; /* of the stream's lane; it stores that the replica has left the group */
+struct left_log { /* the log of a Raft group that the replica has left */
+	/* The log may be deleted once this commit of the stream's lane is durable.  UINT64_MAX until
+	 * the replica's record is written. */
+	uint64_t commit;
 	char name[GROUP_NAME_MAX + 1];
 };
 

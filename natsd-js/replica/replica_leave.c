@@ -25,7 +25,7 @@ abandon_log(struct replica *r)
 	replica_close_group(r);
 	if (replica_has_log(r)) {
 		r->left_log = must_alloc(sizeof(*r->left_log));
-		r->left_log->commit = r->stream->lane->open;
+		r->left_log->commit = UINT64_MAX;
 		memcpy(r->left_log->name, r->name, sizeof(r->name));
 	}
 	r->group.applied = (struct log_position){ .index = 0 };
@@ -114,6 +114,7 @@ replica_release(struct replica *r)
 	if ((replica_has_log(r) && (result = leave_group(r)) != RESULT_OK) ||
 	    (result = lane_room(r->stream->lane, 0)) != RESULT_OK || (result = replica_forget(r)) != RESULT_OK)
 		return (result);
+	replica_delete_left_log(r);
 	replica_free(r);
 	return (RESULT_OK);
 }
