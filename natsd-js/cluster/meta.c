@@ -214,6 +214,15 @@ keep_founder(struct membership *m, const struct membership *before)
 	m->preferred = before->preferred;
 }
 
+/* An update omits a restored consumer's state.  Copies it into `next` if this server is a member
+ * and has not created the consumer yet, because the consumer's Raft log may build on that state. */
+static void
+keep_restored_state(const struct asset *a, struct assignment *next)
+{
+	if (a->applied->state.n > 0 && next->state.n == 0 && asset_replica(a) == NULL)
+		next->state = must_copy(&next->memory, a->applied->state);
+}
+
 /* Installs a committed assignment.  If the entry is not a replay (`live`), also queues the reply to
  * the client that requested it.  No reply is queued if the previous assignment had the same reply
  * subject, because every step of a migration repeats the original request. */
@@ -237,6 +246,8 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 	} else if (!asset_is_here(a)) {
 		/* The consumer was on other servers first, so it is not new when it moves here. */
 		a->created = false;
+	} else {
+		keep_restored_state(a, as);
 	}
 	replace(a, as);
 	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))

@@ -88,7 +88,7 @@ founding_keep_base(struct replica *r)
 	r->base = BUF_UNBOUNDED;
 	STEPS_UNIT((void)ledger_encode(&r->ledger, js_clocks(r->stream->js), &r->base));
 	replica_changed(r);
-	/* A base that is too large for the replica's record is durable only as a snapshot in the log. */
+	/* Compact the log after its next entry, since a very large base does not fit into the record. */
 	r->group.compaction.entries = UINT32_MAX / 2;
 }
 

@@ -416,7 +416,8 @@ apply_item(struct group *g, const struct log_item *item)
 	if (result != RESULT_OK)
 		return (replica_reject(r, op));
 	replica_track_logged(r, item);
-	/* The snapshot of a compaction may be this member's alone, and the leader's log may still begin without one. */
+	/* Only a snapshot that a leader has logged as an item makes the base unnecessary.  The one at
+	 * status.snapshot may be from this member's compaction, while the leader's log has none. */
 	if (item->type == ITEM_SNAPSHOT && item->index > g->status.snapshot)
 		founding_drop_base(r);
 	if (r->ledger.started && !started)

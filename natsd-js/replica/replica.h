@@ -247,8 +247,8 @@ struct replica {
 	uint64_t assigned; /* meta log index of the assignment that was last carried out */
 	char name[GROUP_NAME_MAX + 1];
 	enum logging logging;
-	/* A restored consumer's first state, as a snapshot; empty once a leader has logged a later
-	 * one.  A nats-server or an earlier natsd logs only the changes to it. */
+	/* A restored consumer's first state, encoded as a snapshot.  A nats-server or an earlier natsd
+	 * logs only the changes to it.  Emptied when this member applies a snapshot that a leader logged. */
 	struct buf base;
 	enum start start;
 	struct dirty dirty;

@@ -33,7 +33,7 @@ put(const struct replica *r, struct str value)
 	return (js_stream_flush(r->stream, (struct str){ key, (size_t)(at - key) }, value));
 }
 
-/* The part of r->base that is stored: all, if it fits into the record. */
+/* Returns r->base, or nothing if it is too large for the record. */
 static struct str
 stored_base(const struct replica *r)
 {

@@ -10,7 +10,7 @@ import os
 import shutil
 
 from harness import Skip, equal, main, need_long, server_binary, test, true
-from harness.cluster import META, Cluster, Session, eventually
+from harness.cluster import META, Cluster, Session, eventually, frozen
 from harness.jetstream import SECOND, becomes, code, dead_letters, has, in_batch, seqs
 from harness.operate import reload
 from harness.scripts.stage import copies_on
@@ -336,8 +336,8 @@ def nats_server_as_meta_leader_assigns_the_consumers_that_natsd_restores():
 		equal(c.agreed_state("S.C", 1), {"delivered": 3, "pending": 2})
 
 
-def restore_under_nats_server(c):
-	"""A backup by nats-server has no pending deliveries, so natsd makes it.  Chance picks the first leader."""
+def backup_with_deliveries(c):
+	"""A backup by nats-server has no pending deliveries, so natsd makes it."""
 	peer, ours, _ = c.servers
 	c.elect(peer, META)
 	c.js.stream()
@@ -345,14 +345,23 @@ def restore_under_nats_server(c):
 	c.elect(ours, "S", "S.C")
 	c.js.fill(5)
 	c.js.ack(c.js.fetch(3)[1])
-	backup = c.js.backup()
+	return c.js.backup()
+
+
+def delete_everywhere(c):
+	c.js.api("STREAM.DELETE.S")
+	for node in c.servers:
+		becomes(node.copy_of, None)
+
+
+def restore_under_nats_server(c):
+	"""Chance picks the first leader."""
+	backup = backup_with_deliveries(c)
 
 	def is_led_by_peer():
-		c.js.api("STREAM.DELETE.S")
-		for node in c.servers:
-			becomes(node.copy_of, None)
+		delete_everywhere(c)
 		c.js.checked(c.js.restore(*backup))
-		return c.hosts("S.C")[0] is peer
+		return c.hosts("S.C")[0] is c.servers[0]
 	eventually(is_led_by_peer, "a restore that nats-server leads")
 
 
@@ -415,8 +424,29 @@ def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_in_any_order
 			restore_under_nats_server(c)
 			for event in events:
 				event()
+			c.agreed_state("S.C")
 			c.elect(ours, "S.C")
 			equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3}, ", ".join(event.__name__ for event in events))
+
+
+@case
+def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_on_a_late_member():
+	"""That member applies the restore and an update before it creates the consumer."""
+	with cluster("sdd") as c:
+		peer, _, late = c.servers
+		backup = backup_with_deliveries(c)
+
+		def is_updated_under_peer():
+			delete_everywhere(c)
+			end = c.js.upload(*backup)
+			with frozen(late, "js"):
+				if is_led_by_peer := c.js.attempt(end, timeout=2) and c.leader("S.C") is peer:
+					c.js.consumer(ack_wait=3600 * SECOND, description="updated")
+					c.js.fetch()
+			c.recover()
+			return is_led_by_peer
+		true(any(is_updated_under_peer() for _ in range(30)), "a restore that nats-server leads")
+		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
 
 
 @case
