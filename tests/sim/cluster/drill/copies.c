@@ -5,6 +5,7 @@
 
 #include "common/disk/foreign_store.h"
 #include "tests/sim/cluster/drill/drill.h"
+#include "tests/sim/cluster/model/consensus.h"
 
 #define R3 "'num_replicas':3"
 #define MESSAGES 600u
@@ -309,4 +310,61 @@ leave_learner_with_only_copy(void)
 	(void)expect_soon(drill.user, "X.last", "Nats-Msg-Id: last|", "last", "");
 	has("X", fetched);
 	await_replicas("X");
+}
+
+/* ---- a power cut in a scale-down to one replica ---- */
+
+#define STORE_SYNC_NS (200 * MS)
+
+static bool
+has_group(const struct server *s, const char *group)
+{
+	return ((consensus_holders(group) >> s->index & 1) != 0);
+}
+
+/* Waits until the server has the Raft group or lacks it, as asked.  false: that did not happen in time. */
+static bool
+await_holding(const struct server *s, const char *group, bool holds, int64_t patience_ns)
+{
+	for (int64_t waited = 0; has_group(s, group) != holds && waited < patience_ns; waited += MS / 4)
+		fiber_sleep(MS / 4);
+	return (has_group(s, group) == holds);
+}
+
+/*
+ * The remaining server loses power as soon as it has deleted the Raft log of the stream, or in the second form that of the
+ * consumer.  Its store must no longer name that log, or the server would open the group empty and elect itself.
+ */
+void
+cut_power_in_scale_down(void)
+{
+	const char *info = drill.is_second_form ? "CONSUMER.INFO.X.C" : "STREAM.INFO.X", *group;
+	struct server *s;
+
+	lockstep->tuning.tracks_unsynced = true;
+	stage_start(3);
+	create("X", R3);
+	add_consumer("X", "C", "");
+	put_row((struct row_of_puts){ "X", 1, 3, 1, 0, false });
+	acknowledge(next("X", "C", 1), "");
+	(void)next("X", "C", 2);
+	group = reply_text(api_soon(info, "", "'raft_group'"), "cluster.raft_group");
+	s = leader_of(info);
+	client_connect(drill.user, other_than(s, NULL));
+	disk_faults_of(&s->programs[JS])->delay_ns = STORE_SYNC_NS;
+	confirm(has_group(s, group), "the leader has the group");
+	if (drill.is_second_form)
+		(void)send_as(drill.user, "$JS.API.CONSUMER.CREATE.X.C", "", "{'stream_name':'X','config':{'durable_name':'C',"
+		    "'ack_policy':'explicit','ack_wait':600" S ",'num_replicas':1}}");
+	else
+		(void)send_as(drill.user, "$JS.API.STREAM.UPDATE.X", "", stream_json("X", "'num_replicas':1"));
+	confirm(await_holding(s, group, false, 30 * NS_PER_S), "the remaining server deletes the log");
+	fiber_sleep(STORE_SYNC_NS / 2); /* natsd-raft syncs the deletion meanwhile */
+	server_cut_power(s, &drill.dice);
+	disk_faults_of(&s->programs[JS])->delay_ns = 0;
+	server_start(s);
+	confirm(!await_holding(s, group, true, 3 * NS_PER_S), "the deleted group is not opened again");
+	confirm(leader_of(info) == s, "the leader has kept its replica");
+	(void)state_soon("X", "'messages':3,");
+	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_ack_pending':1, 'num_pending':1,");
 }

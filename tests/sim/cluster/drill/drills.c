@@ -42,7 +42,7 @@ drills_exist(struct str names)
 	return (row->name != NULL);
 }
 
-/* Pairs of seeds take the drills in turn, since only even seeds encrypt the stores.  300 seeds run each form of a drill twice. */
+/* Pairs of seeds take the drills in turn, since only even seeds encrypt the stores.  The forms alternate with each round. */
 const char *
 drill_of_seed(uint64_t seed)
 {

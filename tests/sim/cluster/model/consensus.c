@@ -355,6 +355,12 @@ consensus_leader(const char *group)
 	return (term_of(g, g->led_term)->leader);
 }
 
+unsigned
+consensus_holders(const char *group)
+{
+	return (group_named(group)->holders);
+}
+
 void
 consensus_forget(void)
 {

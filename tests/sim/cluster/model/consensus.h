@@ -23,6 +23,9 @@ void consensus_judge(const struct sighting *);
 /* consensus_leader - the set with the server that leads the latest term of that group; 0: it has had none. */
 unsigned consensus_leader(const char *group);
 
+/* consensus_holders - the set of servers whose natsd-raft has that group now. */
+unsigned consensus_holders(const char *group);
+
 /* consensus_forget - all servers have ended, and those that follow begin with empty disks. */
 void consensus_forget(void);
 
