@@ -343,6 +343,7 @@ submit(struct lane *l)
 	/* If some changed state did not fit into this commit, the output may depend on it, and so
 	 * waits for the next commit. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
+	l->in_flight.has_all_state = all_flushed(l);
 	l->in_flight.part = all_flushed(l) ? l->part : l->part_safe;
 	l->part++;
 	l->in_flight.awaited |= changed || l->in_flight.outbox_end > l->outbox.committed;
@@ -377,6 +378,8 @@ track_durable(struct lane *l, int64_t now)
 		memos_advance(&l->memory->copies, l->in_flight.since - 1);
 	l->part_safe = l->in_flight.part;
 	l->durable = l->in_flight.number;
+	if (l->in_flight.has_all_state)
+		l->flushed = l->durable;
 	l->in_flight.number = 0;
 	if (l->in_flight.awaited)
 		l->events |= WAIT_ROOM;
@@ -400,6 +403,7 @@ tend_stores(struct lane *first, int64_t now)
 		l->failure = store_failure(l->store);
 		l->open = first->open;
 		l->durable = first->durable;
+		l->flushed = first->flushed;
 		l->sent = first->sent;
 	}
 }

@@ -105,6 +105,9 @@ struct lane {
 
 	/* Commits are numbered: the one being filled, the last durable one, the last one sent. */
 	uint64_t open, durable, sent;
+	/* The last durable commit that held all dirty state.  A full commit leaves some of that to
+	 * the next one, so this may be below `durable`. */
+	uint64_t flushed;
 
 	/* The rest is used in the first lane only. */
 	struct disk *disk;
@@ -116,6 +119,7 @@ struct lane {
 		 * event. */
 		bool awaited;
 		bool waits_for_disk;
+		bool has_all_state; /* no dirty state was left for the next commit */
 	} in_flight;
 	/* The objects in `dirty` could not be saved even into an empty commit.  No immediate retry
 	 * is due until the store reports progress, such as freed space. */

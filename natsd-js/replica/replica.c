@@ -648,7 +648,7 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 			lane_hurry(lane);
 		}
 	}
-	if ((result = lane->durable < r->joined_commit ? WAIT_ROOM : await_consumer_assignments(r)) != RESULT_OK)
+	if ((result = lane->flushed < r->joined_commit ? WAIT_ROOM : await_consumer_assignments(r)) != RESULT_OK)
 		return (result);
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;

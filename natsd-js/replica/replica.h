@@ -456,9 +456,7 @@ void replica_delete(struct replica *, bool announce);
 enum result replica_release(struct replica *);
 
 struct left_log { /* the log of a Raft group that the replica has left */
-	/* The log may be deleted once this commit of the stream's lane is durable.  UINT64_MAX until
-	 * the replica's record is written. */
-	uint64_t commit;
+	uint64_t commit; /* the log may be deleted once `flushed` of the stream's lane has reached this */
 	char name[GROUP_NAME_MAX + 1];
 };
 

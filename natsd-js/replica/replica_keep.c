@@ -119,8 +119,6 @@ flush(struct dirty *d)
 	if ((r->consumer != NULL && replica_lacks_start(r) && consumer_flush_start_label(r->consumer, true) != RESULT_OK) ||
 	    put_record(r, (struct str){ bytes, wr_len(&out) }) != RESULT_OK)
 		return (WAIT_ROOM);
-	if (r->left_log != NULL)
-		r->left_log->commit = MIN(r->left_log->commit, r->stream->lane->open);
 	return (r->consumer == NULL ? RESULT_OK : consumer_flush_start_label(r->consumer, replica_lacks_start(r)));
 }
 

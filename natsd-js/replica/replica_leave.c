@@ -25,7 +25,7 @@ abandon_log(struct replica *r)
 	replica_close_group(r);
 	if (replica_has_log(r)) {
 		r->left_log = must_alloc(sizeof(*r->left_log));
-		r->left_log->commit = UINT64_MAX;
+		r->left_log->commit = r->stream->lane->open;
 		memcpy(r->left_log->name, r->name, sizeof(r->name));
 	}
 	r->group.applied = (struct log_position){ .index = 0 };
@@ -83,7 +83,7 @@ drain(struct replica *r)
 		r->left_commit = lane->open;
 		lane_hurry(lane);
 	}
-	return (lane->durable >= r->left_commit ? RESULT_OK : WAIT_ROOM);
+	return (lane->flushed >= r->left_commit ? RESULT_OK : WAIT_ROOM);
 }
 
 /* Applies the Raft log and then deletes it.  The log is opened if need be, because a consumer's
@@ -136,7 +136,7 @@ replica_leave_log(struct replica *r)
 enum result
 replica_finish_leaving(struct replica *r)
 {
-	if (r->left_log != NULL && r->stream->lane->durable < r->left_log->commit)
+	if (r->left_log != NULL && r->stream->lane->flushed < r->left_log->commit)
 		return (WAIT_ROOM);
 	replica_delete_left_log(r);
 	return (RESULT_OK);
