@@ -432,21 +432,21 @@ def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_in_any_order
 @case
 def a_restored_consumer_that_nats_server_leads_keeps_its_deliveries_on_a_late_member():
 	"""That member applies the restore and an update before it creates the consumer."""
-	with cluster("sdd") as c:
-		peer, _, late = c.servers
-		backup = backup_with_deliveries(c)
-
-		def is_updated_under_peer():
+	def is_led_by_peer():  # Chance picks the leader.  An unfinished restore would disturb the next, so each has new servers.
+		with cluster("sdd") as c:
+			peer, _, late = c.servers
+			backup = backup_with_deliveries(c)
 			delete_everywhere(c)
 			end = c.js.upload(*backup)
 			with frozen(late, "js"):
-				if is_led_by_peer := c.js.attempt(end, timeout=2) and c.leader("S.C") is peer:
-					c.js.consumer(ack_wait=3600 * SECOND, description="updated")
-					c.js.fetch()
+				if not c.js.attempt(end, timeout=2) or c.leader("S.C") is not peer:
+					return False
+				c.js.consumer(ack_wait=3600 * SECOND, description="updated")
+				c.js.fetch()
 			c.recover()
-			return is_led_by_peer
-		true(any(is_updated_under_peer() for _ in range(30)), "a restore that nats-server leads")
-		equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
+			equal(c.agreed_state("S.C"), {"delivered": 4, "pending": 3})
+			return True
+	true(any(is_led_by_peer() for _ in range(30)), "a restore that nats-server leads")
 
 
 @case
