@@ -55,6 +55,18 @@ consumer_filters(const struct consumer_config *c, unsigned *n)
 	return (c->filter_subject.n > 0 ? &c->filter_subject : c->filter_subjects.list);
 }
 
+bool
+consumer_same_filters(const struct consumer_config *a, const struct consumer_config *b)
+{
+	unsigned n, m;
+	const struct str *x = consumer_filters(a, &n), *y = consumer_filters(b, &m);
+
+	for (unsigned i = 0; i < n && n == m; i++)
+		if (!str_eq(x[i], y[i]))
+			return (false);
+	return (n == m);
+}
+
 /* ---- what the subject of the request says ---- */
 
 struct asked_by {

@@ -70,6 +70,7 @@ bool priority_group_valid(struct str);
 
 /* consumer_filters - one, several or none: *n of them. */
 const struct str *consumer_filters(const struct consumer_config *, unsigned *n);
+bool consumer_same_filters(const struct consumer_config *, const struct consumer_config *); /* in the same order */
 
 static inline bool
 consumer_is_push(const struct consumer_config *c)

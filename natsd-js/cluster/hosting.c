@@ -342,8 +342,7 @@ static bool
 is_half_created(const struct js_stream *s, const struct assignment *as)
 {
 	return (s->replica == NULL && s->offline == NULL && as->group.peers.n > 1 && as->state.n == 0 &&
-	    stream_created(s->stored) == as->created && s->consumers.count == 0 &&
-	    (stream_last_seq(s->stored) == 0 || stream_last_seq(s->stored) < s->config->first_seq));
+	    stream_created(s->stored) == as->created && s->consumers.count == 0 && js_stream_is_blank(s));
 }
 
 static enum result
@@ -566,6 +565,15 @@ is_obsolete(const struct js_consumer *c, const struct asset *a)
 	return (c->replica != NULL ? !is_assigned(c->replica, a) : !asset_is_here(a) || c->config->direct);
 }
 
+/* Whether a restored consumer must not be created yet, because its stream may have lost all messages.
+ * The stream then goes on behind the states in its consumers' assignments (log_revival_pass_restored),
+ * and an entry that this server has yet to apply may remove this one. */
+static bool
+may_have_outdated_state(const struct asset *a, const struct js_stream *s)
+{
+	return (a->applied->state.n > 0 && !a->created && !a->cluster->was_current && js_stream_is_blank(s));
+}
+
 static enum result
 settle_consumer(struct asset *a)
 {
@@ -584,7 +592,7 @@ settle_consumer(struct asset *a)
 		return (result);
 	if (c == NULL && a->applied != NULL && asset_is_here(a) && lane_lacks_space_for(of_stream->stream->lane, USE_PROGRESS))
 		return (WAIT_ROOM);
-	if (c != NULL && is_ahead(c->replica, a))
+	if (c == NULL ? asset_is_here(a) && may_have_outdated_state(a, of_stream->stream) : is_ahead(c->replica, a))
 		return (WAIT_PEER);
 	if (c != NULL && is_obsolete(c, a)) {
 		if (c->stream->lane->failure != NULL)

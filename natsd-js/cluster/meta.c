@@ -214,12 +214,15 @@ keep_founder(struct membership *m, const struct membership *before)
 	m->preferred = before->preferred;
 }
 
-/* An update omits a restored consumer's state.  Copies it into `next` if this server is a member
- * and has not created the consumer yet, because the consumer's Raft log may build on that state. */
+/* An update omits a restored consumer's state.  Copies it into `next` if this member has yet to create
+ * the new consumer, because the consumer's Raft log may build on that state.  It does not hold for
+ * other filters: the messages that it has passed over would count as acknowledged. */
 static void
 keep_restored_state(const struct asset *a, struct assignment *next)
 {
-	if (a->applied->state.n > 0 && next->state.n == 0 && asset_replica(a) == NULL)
+	if (a->created && a->applied->state.n > 0 && next->state.n == 0 && asset_replica(a) == NULL &&
+	    a->applied->unsupported == NULL && next->unsupported == NULL &&
+	    consumer_same_filters(a->applied->consumer_config, next->consumer_config))
 		next->state = must_copy(&next->memory, a->applied->state);
 }
 
@@ -504,6 +507,7 @@ changed(struct group *g)
 	}
 	if (!cl->was_current && group_is_current(g) && g->applied.index >= g->status.last) {
 		cl->was_current = true;
+		js_signal(cl->js, WAIT_PEER);
 		orphans_review(cl);
 	}
 	foreign_report_no_streams(cl);

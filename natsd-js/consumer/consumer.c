@@ -288,18 +288,6 @@ consumer_apply_create(struct proposal *p)
 	p->consumer = c;
 }
 
-static bool
-same_filters(const struct consumer_config *a, const struct consumer_config *b)
-{
-	unsigned n, m;
-	const struct str *x = consumer_filters(a, &n), *y = consumer_filters(b, &m);
-
-	for (unsigned i = 0; i < n && n == m; i++)
-		if (!str_eq(x[i], y[i]))
-			return (false);
-	return (n == m);
-}
-
 /* The subscriber of a new deliver subject has none of the open deliveries. */
 static void
 follow_deliver_subject(struct js_consumer *c, const struct consumer_config *old)
@@ -324,7 +312,7 @@ consumer_apply_update(struct proposal *p)
 	consumer_order_configure(c);
 	if (consumer_is_push(old) && !c->standby)
 		follow_deliver_subject(c, old);
-	if (!same_filters(old, c->config)) {
+	if (!consumer_same_filters(old, c->config)) {
 		consumer_follow_log(c);
 		c->progress.settled_from = c->progress.next_seq;
 		consumer_track_refiltered(c);

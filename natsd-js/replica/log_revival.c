@@ -7,6 +7,9 @@
  *
  * A server that cannot be asked may hold messages under those new sequences.  So the first sequence and
  * the time of such a *revival* travel in the log and in every later snapshot, and that server drops them.
+ *
+ * Any stream that has lost all its copies is likewise numbered above the sequences that its restored consumers
+ * remember.  Their first state is in the meta log, so it outlasts the messages.
  */
 #include "config.h"
 
@@ -210,4 +213,65 @@ log_revival_advance(struct replica *r)
 	 * lacks. */
 	r->logging = LOGGING_PARTIAL;
 	return (catchup_give_up(r, used));
+}
+
+/* ---- a restored stream that has lost all its copies ---- */
+
+/* The highest sequence that the state in a consumer's assignment has passed.  0 also if the consumer is
+ * still at its opt_start_seq or where a reset has put it, since clients may choose a future sequence. */
+static uint64_t
+last_passed(const struct assignment *as)
+{
+	struct json_value state, delivered, bounds;
+	uint64_t last;
+
+	if (as == NULL || as->state.n == 0 || as->unsupported != NULL)
+		return (0);
+	state = pick_document(as->state);
+	bounds = pick(state, "natsd");
+	delivered = pick(state, "delivered");
+	last = MAX(pick_u64(delivered, "stream_seq"), MAX(pick_u64(bounds, "next_seq"), 1) - 1);
+	if (last < as->consumer_config->opt_start_seq ||
+	    (pick_u64(delivered, "consumer_seq") == 0 && last < pick_u64(bounds, "settled_from")))
+		return (0);
+	return (MAX(last, pick_u64(bounds, "lasts_until")));
+}
+
+static uint64_t
+last_passed_by_restored(const struct asset *stream)
+{
+	const struct asset *consumer;
+	uint64_t last = 0;
+
+	NAME_LIST_FOREACH(consumer, &stream->consumers)
+		last = MAX(last, last_passed(consumer->applied));
+	return (last);
+}
+
+enum result
+log_revival_pass_restored(struct replica *r)
+{
+	const struct js_stream *s = r->stream;
+	const struct roll_call *call;
+	const struct asset *a;
+	uint64_t passed;
+
+	/* A mirror's sequences are its origin's, so they still name the same messages. */
+	if (r->duty == DUTY_LEAD || s->offline != NULL || !js_stream_is_blank(s) || s->config->mirror != NULL ||
+	    (a = asset_of(r)) == NULL || a->applied == NULL)
+		return (RESULT_OK);
+	if (a->applied->state.n > 0 && !r->cluster->was_current)
+		return (WAIT_PEER); /* the consumers' assignments follow that of the restore */
+	if ((passed = last_passed_by_restored(a)) <= stream_last_seq(s->stored))
+		return (RESULT_OK);
+	if (replica_has_log(r)) {
+		call = roll_call_poll_members(r);
+		if (!is_late(&r->group, call) && awaited_peer(r, call) != 0)
+			return (WAIT_PEER);
+		/* A member that still has messages must see that this history lacks them, and keep them as an orphan. */
+		if (call->last_seq > stream_last_seq(s->stored))
+			return (RESULT_OK);
+		r->logging = LOGGING_PARTIAL; /* so this leader logs a snapshot */
+	}
+	return (catchup_give_up(r, passed));
 }

@@ -347,7 +347,7 @@ static void
 lead_alone(struct replica *r)
 {
 	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || !replica_is_assigned(r) ||
-	    abandons_restore(r) || !is_prepared(r, consumer_start))
+	    abandons_restore(r) || !is_prepared(r, r->consumer != NULL ? consumer_start : log_revival_pass_restored))
 		return;
 	replica_set_duty(r, DUTY_LEAD);
 	if (r->consumer == NULL)
@@ -430,6 +430,7 @@ replica_group_changed(struct replica *r)
 	if (g->leading && r->failure == NULL && replica_is_assigned(r) && !awaits_founder(r) &&
 	    (r->consumer != NULL || fitness_may_lead(r)) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_start : log_revival_advance) && !abandons_restore(r) &&
+	    (r->consumer != NULL || is_prepared(r, log_revival_pass_restored)) &&
 	    (r->duty == DUTY_LEAD || is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead)))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)

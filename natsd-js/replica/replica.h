@@ -730,6 +730,10 @@ void consumer_sets_tend(struct replica *, bool repeat);
 /* log_revival_advance - recovers a memory stream of whose members a majority has lost its log.  An
  * elected replica serves only after RESULT_OK. */
 enum result log_revival_advance(struct replica *);
+/* log_revival_pass_restored - called before a stream's replica serves, which needs RESULT_OK.  If all copies are
+ * lost, it uses up the sequences that restored consumers have passed.  They would otherwise skip new
+ * messages, and a work queue or interest stream would delete those as acknowledged. */
+enum result log_revival_pass_restored(struct replica *stream);
 /* log_revival_silent_member - the running member for whose answer that recovery has waited for
  * seconds, or 0.  LOG_REVIVAL_WAIT_FMT explains it, with the member's name. */
 uint64_t log_revival_silent_member(const struct replica *);

@@ -256,6 +256,13 @@ js_stream_is_busy(const struct js_stream *s)
 	return (js_stream_pauses_consumers(s) || s->news_full || s->hold.active);
 }
 
+/* js_stream_is_blank - whether it has never given out a sequence. */
+static inline bool
+js_stream_is_blank(const struct js_stream *s)
+{
+	return (stream_last_seq(s->stored) == 0 || stream_last_seq(s->stored) < s->config->first_seq);
+}
+
 static inline void
 js_stream_thaw(struct js_stream *s)
 {

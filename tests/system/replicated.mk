@@ -16,7 +16,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/kinds.py \
 	tests/system/replicated/logs.py tests/system/replicated/lost_copies.py \
-	tests/system/replicated/readiness.py \
+	tests/system/replicated/readiness.py tests/system/replicated/restore_seeds.py \
 	tests/system/replicated/small_members.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/scenarios.py \
