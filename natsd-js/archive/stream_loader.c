@@ -156,7 +156,7 @@ int
 loader_store_consumer(struct loader *l, const struct saved_consumer *from, struct err *err)
 {
 	struct js_consumer c = { .config = from->config, .name = from->name, .id = consumer_id(l),
-		.created_wall = from->created != 0 ? from->created : l->began };
+		.created_wall = from->created != 0 ? from->created : l->created != 0 ? l->created : l->began };
 	struct progress *p = &c.progress;
 	int result;
 

@@ -221,6 +221,9 @@ end_of_past(struct js_consumer *c)
 
 	if (!c->begins_anew)
 		return (stream_last_seq(c->stream->stored));
+	/* A consumer that was restored with its stream has the stream's creation time.  It may owe any message. */
+	if (c->created_wall == stream_created(c->stream->stored))
+		return (0);
 	return (STORE_TRY(stream_at_time(c->stream->stored, c->created_wall, &seq, &err)) == RESULT_OK ? seq - 1 : 0);
 }
 
