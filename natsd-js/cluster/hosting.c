@@ -571,7 +571,7 @@ is_obsolete(const struct js_consumer *c, const struct asset *a)
 static bool
 may_have_outdated_state(const struct asset *a, const struct js_stream *s)
 {
-	return (a->applied->state.n > 0 && !a->created && !a->cluster->was_current && js_stream_is_blank(s));
+	return (a->applied->state.n > 0 && !a->created && log_revival_awaits_meta_log(s->replica));
 }
 
 static enum result

@@ -43,6 +43,30 @@ log_revival_track(struct replica *r)
 		r->log.has_whole_log = r->log.noted_term == st->term;
 }
 
+/* The highest sequence that a consumer with that progress has passed.  0 if it is still at its
+ * opt_start_seq or where a reset has put it, since clients may choose a future sequence. */
+static uint64_t
+last_passed(const struct progress *p, const struct consumer_config *config)
+{
+	if (p->next_seq <= config->opt_start_seq || (p->delivered.number == 0 && p->next_seq <= p->settled_from))
+		return (0);
+	return (MAX(p->next_seq - 1, p->lasts_until));
+}
+
+static uint64_t
+last_passed_here(const struct js_stream *s)
+{
+	const struct js_consumer *c;
+	uint64_t last = 0;
+
+	NAME_LIST_FOREACH(c, &s->consumers) {
+		last = MAX(last, last_passed(&c->progress, c->config));
+		if (c->replica != NULL)
+			last = MAX(last, last_passed(&c->replica->ledger.progress, c->config));
+	}
+	return (last);
+}
+
 /* A consumer that is still at its opt_start_seq is ignored, since it has seen no message. */
 uint64_t
 log_revival_last_used(const struct replica *r)
@@ -51,7 +75,7 @@ log_revival_last_used(const struct replica *r)
 	uint64_t last = stream_last_seq(r->stream->stored);
 
 	if (!has_log_in_memory(r))
-		return (0);
+		return (js_stream_is_blank(r->stream) ? last_passed_here(r->stream) : 0);
 	NAME_LIST_FOREACH(c, &r->stream->consumers) {
 		uint64_t next = MAX(c->progress.next_seq, c->replica == NULL ? 0 : c->replica->ledger.progress.next_seq);
 
@@ -217,35 +241,34 @@ log_revival_advance(struct replica *r)
 
 /* ---- a restored stream that has lost all its copies ---- */
 
-/* The highest sequence that the state in a consumer's assignment has passed.  0 also if the consumer is
- * still at its opt_start_seq or where a reset has put it, since clients may choose a future sequence. */
 static uint64_t
-last_passed(const struct assignment *as)
+last_passed_in_assignment(const struct assignment *as)
 {
-	struct json_value state, delivered, bounds;
-	uint64_t last;
+	struct json_value state = pick_document(as->state), delivered = pick(state, "delivered"), bounds = pick(state, "natsd");
+	struct progress p = { .next_seq = MAX(pick_u64(delivered, "stream_seq") + 1, pick_u64(bounds, "next_seq")),
+		.delivered.number = pick_u64(delivered, "consumer_seq"), .lasts_until = pick_u64(bounds, "lasts_until"),
+		.settled_from = pick_u64(bounds, "settled_from") };
 
-	if (as == NULL || as->state.n == 0 || as->unsupported != NULL)
-		return (0);
-	state = pick_document(as->state);
-	bounds = pick(state, "natsd");
-	delivered = pick(state, "delivered");
-	last = MAX(pick_u64(delivered, "stream_seq"), MAX(pick_u64(bounds, "next_seq"), 1) - 1);
-	if (last < as->consumer_config->opt_start_seq ||
-	    (pick_u64(delivered, "consumer_seq") == 0 && last < pick_u64(bounds, "settled_from")))
-		return (0);
-	return (MAX(last, pick_u64(bounds, "lasts_until")));
+	return (last_passed(&p, as->consumer_config));
 }
 
+/* A consumer may not have been created from its assignment yet.  If it has, a later assignment may lack the state. */
 static uint64_t
-last_passed_by_restored(const struct asset *stream)
+last_passed_by_any(const struct js_stream *s, const struct asset *stream)
 {
-	const struct asset *consumer;
-	uint64_t last = 0;
+	uint64_t last = last_passed_here(s);
+	const struct asset *a;
 
-	NAME_LIST_FOREACH(consumer, &stream->consumers)
-		last = MAX(last, last_passed(consumer->applied));
+	NAME_LIST_FOREACH(a, &stream->consumers)
+		if (a->applied != NULL && a->applied->state.n > 0 && a->applied->unsupported == NULL)
+			last = MAX(last, last_passed_in_assignment(a->applied));
 	return (last);
+}
+
+bool
+log_revival_awaits_meta_log(const struct replica *r)
+{
+	return (!r->cluster->was_current && !r->log.was_loaded && js_stream_is_blank(r->stream));
 }
 
 enum result
@@ -260,18 +283,19 @@ log_revival_pass_restored(struct replica *r)
 	if (r->duty == DUTY_LEAD || s->offline != NULL || !js_stream_is_blank(s) || s->config->mirror != NULL ||
 	    (a = asset_of(r)) == NULL || a->applied == NULL)
 		return (RESULT_OK);
-	if (a->applied->state.n > 0 && !r->cluster->was_current)
+	if (a->applied->state.n > 0 && log_revival_awaits_meta_log(r))
 		return (WAIT_PEER); /* the consumers' assignments follow that of the restore */
-	if ((passed = last_passed_by_restored(a)) <= stream_last_seq(s->stored))
-		return (RESULT_OK);
-	if (replica_has_log(r)) {
+	passed = last_passed_by_any(s, a);
+	if (replica_has_log(r) && (passed > stream_last_seq(s->stored) || (r->group.status.state & GROUP_ELECTED_IN_DOUBT) != 0)) {
 		call = roll_call_poll_members(r);
 		if (!is_late(&r->group, call) && awaited_peer(r, call) != 0)
 			return (WAIT_PEER);
 		/* A member that still has messages must see that this history lacks them, and keep them as an orphan. */
-		if (call->last_seq > stream_last_seq(s->stored))
-			return (RESULT_OK);
-		r->logging = LOGGING_PARTIAL; /* so this leader logs a snapshot */
+		passed = call->last_seq > stream_last_seq(s->stored) ? 0 : MAX(passed, call->used);
 	}
+	if (passed <= stream_last_seq(s->stored))
+		return (RESULT_OK);
+	if (replica_has_log(r))
+		r->logging = LOGGING_PARTIAL; /* so this leader logs a snapshot */
 	return (catchup_give_up(r, passed));
 }

@@ -734,6 +734,9 @@ enum result log_revival_advance(struct replica *);
  * lost, it uses up the sequences that restored consumers have passed.  They would otherwise skip new
  * messages, and a work queue or interest stream would delete those as acknowledged. */
 enum result log_revival_pass_restored(struct replica *stream);
+/* log_revival_awaits_meta_log - whether the copy was created blank from a meta log that may be outdated.  It is
+ * then not known which restored consumers have a first state. */
+bool log_revival_awaits_meta_log(const struct replica *stream);
 /* log_revival_silent_member - the running member for whose answer that recovery has waited for
  * seconds, or 0.  LOG_REVIVAL_WAIT_FMT explains it, with the member's name. */
 uint64_t log_revival_silent_member(const struct replica *);
@@ -742,7 +745,7 @@ uint64_t log_revival_silent_member(const struct replica *);
 /* log_revival_track - called after each change of the stream's group. */
 void log_revival_track(struct replica *stream);
 /* log_revival_last_used - the highest sequence that the stream's messages or consumers have used; 0
- * unless the stream is in memory. */
+ * unless the stream is in memory or blank. */
 uint64_t log_revival_last_used(const struct replica *stream);
 /* log_revival_write - adds the stream's last revivals to a note for the followers (stream_note.c).
  * log_revival_read - learns them from such a note, and has the messages that they replaced fetched again.
@@ -764,8 +767,8 @@ struct roll_call {
 	/* The highest values in the replies: the stream's last sequence, its log's applied index,
 	 * and the meta log index of the last change to the stream or its consumers. */
 	uint64_t last_seq, applied, assigned;
-	/* The highest sequence of a memory stream that any peer has stored, or that one of its
-	 * consumers has passed; 0 if none. */
+	/* The highest sequence of a memory stream or a blank one that any peer has stored,
+	 * or that one of its consumers has passed; 0 if none. */
 	uint64_t used;
 	/* Among the members that can lead a memory stream, the one with the highest last
 	 * sequence, and that sequence.  An outdated log may not list all peers as members. */

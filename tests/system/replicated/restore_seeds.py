@@ -24,11 +24,13 @@ class History:
 		"""What is not `chosen` is left to chance."""
 		self.c, self.rng, self.numbers = c, rng, itertools.count()
 		drawn = {"replicas": rng.choice((1, 2, 3)), "storage": rng.choice(("file", "file", "memory")),
-		         "retention": rng.choice(("workqueue", "workqueue", "limits", "interest")), "mem_storage": rng.random() < 0.4} | chosen
+		         "retention": rng.choice(("workqueue", "workqueue", "limits", "interest")), "mem_storage": rng.random() < 0.4,
+		         "policy": rng.choice(("all", "new", "last", "last_per_subject"))} | chosen
 		print("#", drawn)
 		self.replicas = drawn["replicas"]
 		self.stream = {"num_replicas": self.replicas, "storage": drawn["storage"], "retention": drawn["retention"]}
-		self.consumer = {"filter_subject": "s.a", "mem_storage": drawn["mem_storage"], "ack_wait": 3600 * SECOND}
+		self.consumer = {"filter_subject": "s.a", "mem_storage": drawn["mem_storage"], "ack_wait": 3600 * SECOND,
+		                 "deliver_policy": "all" if drawn["retention"] == "workqueue" else drawn["policy"]}
 		self.kept, self.owed = set(), set()  # payloads
 
 	def publish(self, count):
@@ -96,6 +98,20 @@ class History:
 	def wipe_hosts(self):
 		self.restart(self.hosts()[:2 if self.replicas < 3 else 1], wipe=True)
 
+	def replace_lost_host(self):
+		"""Both hosts are lost, and one returns empty.  The other is taken out of the stream, which rewrites the assignments."""
+		c = self.c
+		returning, lost = self.hosts()
+		self.kept.clear()
+		self.owed.clear()
+		for node in returning, lost:
+			node.finish()
+			node.wipe()
+		c.start(returning)
+		eventually(lambda: returning.copy_of("S.C") is not None, "the consumer on the returning server")
+		c.js.api("STREAM.PEER.REMOVE.S", {"peer": lost.name})
+		c.recover()
+
 	# ---- the whole ----
 
 	def check(self):
@@ -140,6 +156,17 @@ def a_consumer_skips_nothing_of_a_memory_stream_that_has_restarted(c):
 @case
 def a_work_queue_that_has_lost_all_copies_keeps_new_messages(c):
 	History(c, random.Random(SEED), replicas=2, storage="file", retention="workqueue").play(History.wipe_hosts)
+
+
+@case
+def a_work_queue_keeps_new_messages_after_the_removal_of_a_lost_host(c):
+	History(c, random.Random(SEED), replicas=2, storage="file", retention="workqueue").play(History.replace_lost_host)
+
+
+@case
+def a_consumer_of_new_messages_that_begins_anew_keeps_its_backlog(c):
+	History(c, random.Random(SEED), replicas=3, storage="file", retention="interest", mem_storage=True, policy="new").play(
+		History.update_consumer, History.restart_hosts)
 
 
 def history(seed):
