@@ -151,7 +151,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/replica_info.c \
 	natsd-js/replica/replica_keep.c \
 	natsd-js/replica/replica_leave.c \
-	natsd-js/replica/log_revival.c \
+	natsd-js/replica/log_revival.c natsd-js/replica/log_revival.h \
 	natsd-js/replica/roll_call.c \
 	natsd-js/replica/step_down.c \
 	natsd-js/replica/stream_apply.c \

@@ -10,6 +10,7 @@
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/cluster/hosting.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"

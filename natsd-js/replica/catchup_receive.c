@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "common/json/pick.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"

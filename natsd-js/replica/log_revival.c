@@ -19,6 +19,7 @@
 
 #include "common/json/pick.h"
 #include "natsd-js/catalog/support.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/replica/replica.h"
 
 #define PATIENCE_NS (3 * NS_PER_S)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"

@@ -6,6 +6,7 @@
 
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/catalog/support.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/diagnosis.h"
 

@@ -11,6 +11,7 @@
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/advisory.h"

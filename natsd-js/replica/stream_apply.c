@@ -12,6 +12,7 @@
 
 #include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"

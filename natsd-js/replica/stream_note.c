@@ -27,6 +27,7 @@
 
 #include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/log_revival.h"
 #include "natsd-js/source/position.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/annex.h"
