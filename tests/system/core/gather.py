@@ -4,7 +4,7 @@
 import os
 import re
 
-from harness import equal, main, read_text, test, true
+from harness import equal, main, read_text, test, true, wait_until
 from harness.build import need_linux
 from harness.wire import QUIET, Client
 
@@ -19,14 +19,21 @@ def switches(server):
 	        for tid in os.listdir(top)}
 
 
+def sleeps(pid):
+	top = "/proc/%d/task" % pid
+	return all(re.search(r"^State:\s+S", read_text("%s/%s/status" % (top, tid)), re.M) for tid in os.listdir(top))
+
+
 def busy_threads(server):
 	"""How many threads of the front wake up while four clients ask and answer, one after the other."""
 	clients = [Client(server, QUIET) for _ in range(4)]
 	for i, c in enumerate(clients):
 		c.sub("to.%d" % i)
 		c.flush()
-	before = switches(server)
+	before, front = switches(server), server.role("front")
 	for n in range(ROUNDS):
+		# On a shared core this process preempts the front, which would then find the next message without having slept.
+		wait_until(lambda: sleeps(front), "the front sleeps")
 		clients[n % 4].pub("to.%d" % ((n + 1) % 4), "%d" % n)
 		equal(clients[(n + 1) % 4].msg().payload, b"%d" % n)
 	after = switches(server)
