@@ -157,12 +157,16 @@ note_exceeded_limit(struct message *m, const struct reply *r)
 	return (false);
 }
 
-/* A leader whose peers have shut down refuses without asking them; none of them can store the message. */
+/* A leader whose peers have shut down refuses without asking them; none of them can store the message.  Nor can a single
+ * one that has started again since the leader was cut off, and of which the leader therefore knows nothing. */
 static bool
 has_running_peer(const struct server *via)
 {
-	for (unsigned i = 0; i < cluster.servers; i++)
-		if (&servers[i] != via && servers[i].programs[JS].state == PROGRAM_UP)
+	unsigned unheard = 0;
+
+	for (const struct server *s = servers; s < servers + cluster.servers; s++)
+		if (s != via && s->programs[JS].state == PROGRAM_UP &&
+		    (s->programs[JS].started_at < router_cut_off_since(via->index) || ++unheard > 1))
 			return (true);
 	return (false);
 }
