@@ -343,10 +343,11 @@ submit(struct lane *l)
 	/* If some changed state did not fit into this commit, the output may depend on it, and so
 	 * waits for the next commit. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
-	l->in_flight.has_all_state = all_flushed(l);
+	l->in_flight.fulfils_sync = l->wants_sync && all_flushed(l);
+	l->wants_sync &= !l->in_flight.fulfils_sync;
 	l->in_flight.part = all_flushed(l) ? l->part : l->part_safe;
 	l->part++;
-	l->in_flight.awaited |= changed || l->in_flight.outbox_end > l->outbox.committed;
+	l->in_flight.awaited |= changed || l->in_flight.fulfils_sync || l->in_flight.outbox_end > l->outbox.committed;
 	l->flush_waits = !changed && !all_flushed(l);
 	l->carried = false;
 	LANE_FOREACH(each, l)
@@ -357,10 +358,21 @@ submit(struct lane *l)
 		KILL_POINT("js: submitted");
 }
 
+static bool
+all_synced(const struct lane *first)
+{
+	const struct lane *l;
+
+	LANE_FOREACH(l, first)
+		if (!store_sync(l->store))
+			return (false);
+	return (true);
+}
+
 static void
 track_durable(struct lane *l, int64_t now)
 {
-	if (l->in_flight.number == 0 || !store_all_done(l->store))
+	if (l->in_flight.number == 0 || !store_all_done(l->store) || (l->in_flight.fulfils_sync && !all_synced(l)))
 		return;
 	if (l->in_flight.outbox_end > l->outbox.committed) {
 		KILL_POINT("js: committed");
@@ -378,8 +390,8 @@ track_durable(struct lane *l, int64_t now)
 		memos_advance(&l->memory->copies, l->in_flight.since - 1);
 	l->part_safe = l->in_flight.part;
 	l->durable = l->in_flight.number;
-	if (l->in_flight.has_all_state)
-		l->flushed = l->durable;
+	if (l->in_flight.fulfils_sync)
+		l->synced = l->durable;
 	l->in_flight.number = 0;
 	if (l->in_flight.awaited)
 		l->events |= WAIT_ROOM;
@@ -403,7 +415,7 @@ tend_stores(struct lane *first, int64_t now)
 		l->failure = store_failure(l->store);
 		l->open = first->open;
 		l->durable = first->durable;
-		l->flushed = first->flushed;
+		l->synced = first->synced;
 		l->sent = first->sent;
 	}
 }
@@ -413,7 +425,7 @@ may_stay_open(struct lane *first, int64_t now)
 {
 	struct lane *l;
 
-	if (now >= first->submit_at)
+	if (now >= first->submit_at || first->wants_sync)
 		return (false);
 	LANE_FOREACH(l, first)
 		if (l->promises || !lane_has_room(l, STORE_SLACK_BYTES) || store_wants_checkpoint(l->store) ||
@@ -552,6 +564,7 @@ lane_close(struct lane *l, bool checkpoint)
 	bool good;
 
 	track_bypasses(l);
+	l->wants_sync = false; /* store_wait would not wait for it */
 	do {
 		submit(l);
 		good = store_wait(l->store, &err) == RESULT_OK;

@@ -105,9 +105,7 @@ struct lane {
 
 	/* Commits are numbered: the one being filled, the last durable one, the last one sent. */
 	uint64_t open, durable, sent;
-	/* The last durable commit that held all dirty state.  A full commit leaves some of that to
-	 * the next one, so this may be below `durable`. */
-	uint64_t flushed;
+	uint64_t synced; /* the last commit that has fulfilled a lane_sync */
 
 	/* The rest is used in the first lane only. */
 	struct disk *disk;
@@ -119,8 +117,9 @@ struct lane {
 		 * event. */
 		bool awaited;
 		bool waits_for_disk;
-		bool has_all_state; /* no dirty state was left for the next commit */
+		bool fulfils_sync; /* it has all that a lane_sync asked for, and ends only when synced */
 	} in_flight;
+	bool wants_sync; /* lane_sync was called, and no commit has fulfilled it yet */
 	/* The objects in `dirty` could not be saved even into an empty commit.  No immediate retry
 	 * is due until the store reports progress, such as freed space. */
 	bool flush_waits;
@@ -271,6 +270,19 @@ static inline void
 lane_hurry(struct lane *l)
 {
 	l->first->submit_at = 0;
+}
+
+/*
+ * lane_sync - has all changes so far, and all dirty state, synced soon.  That is so when `synced` reaches the result,
+ *	and the lane's output waits for it too.  `durable` promises less: a full commit leaves dirty state to the
+ *	next, and with sync_interval a commit is only written.  Use it before giving up another copy of the data.
+ */
+static inline uint64_t
+lane_sync(struct lane *l)
+{
+	lane_hurry(l);
+	l->first->wants_sync = true;
+	return (l->open);
 }
 
 /* lane_due - the time at which the lane needs its next turn, unless the hub is woken earlier. */

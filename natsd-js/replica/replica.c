@@ -646,11 +646,10 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 		if (has_served) {
 			replica_set_duty(r, DUTY_RESUME);
 			replica_changed(r);
-			r->joined_commit = lane->open;
-			lane_hurry(lane);
+			r->joined_commit = lane_sync(lane);
 		}
 	}
-	if ((result = lane->flushed < r->joined_commit ? WAIT_ROOM : await_consumer_assignments(r)) != RESULT_OK)
+	if ((result = lane->synced < r->joined_commit ? WAIT_ROOM : await_consumer_assignments(r)) != RESULT_OK)
 		return (result);
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;

@@ -456,7 +456,7 @@ void replica_delete(struct replica *, bool announce);
 enum result replica_release(struct replica *);
 
 struct left_log { /* the log of a Raft group that the replica has left */
-	uint64_t commit; /* the log may be deleted once `flushed` of the stream's lane has reached this */
+	uint64_t commit; /* the log may be deleted once `synced` of the stream's lane has reached this */
 	char name[GROUP_NAME_MAX + 1];
 };
 

@@ -241,6 +241,8 @@ take_info_request(struct request *rq, void *replica)
 		/* Reply only when the reported state is durable.  If the stream is being moved to
 		 * this server, the reply may cause the copy on the old server to be deleted. */
 		asked.lane = r->stream->lane;
+		if (replica_rules(r)->complete)
+			(void)lane_sync(asked.lane);
 		write_peer(&j, "peer", r->cluster->self);
 		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);
 		stream_info_write_state(&j, r->stream, NULL);

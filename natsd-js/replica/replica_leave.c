@@ -25,7 +25,6 @@ abandon_log(struct replica *r)
 	replica_close_group(r);
 	if (replica_has_log(r)) {
 		r->left_log = must_alloc(sizeof(*r->left_log));
-		r->left_log->commit = r->stream->lane->open;
 		memcpy(r->left_log->name, r->name, sizeof(r->name));
 	}
 	r->group.applied = (struct log_position){ .index = 0 };
@@ -80,10 +79,9 @@ drain(struct replica *r)
 	if (r->left_commit == 0) {
 		if (r->consumer != NULL && (result = consumer_log_leave(r)) != RESULT_OK)
 			return (result);
-		r->left_commit = lane->open;
-		lane_hurry(lane);
+		r->left_commit = lane_sync(lane);
 	}
-	return (lane->flushed >= r->left_commit ? RESULT_OK : WAIT_ROOM);
+	return (lane->synced >= r->left_commit ? RESULT_OK : WAIT_ROOM);
 }
 
 /* Applies the Raft log and then deletes it.  The log is opened if need be, because a consumer's
@@ -129,14 +127,14 @@ replica_leave_log(struct replica *r)
 	replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
 	abandon_log(r);
 	replica_changed(r);
-	lane_hurry(r->stream->lane);
+	r->left_log->commit = lane_sync(r->stream->lane);
 	return (RESULT_OK);
 }
 
 enum result
 replica_finish_leaving(struct replica *r)
 {
-	if (r->left_log != NULL && r->stream->lane->flushed < r->left_log->commit)
+	if (r->left_log != NULL && r->stream->lane->synced < r->left_log->commit)
 		return (WAIT_ROOM);
 	replica_delete_left_log(r);
 	return (RESULT_OK);

@@ -153,6 +153,7 @@ const struct doorbell *store_bell(const struct store *);
 void store_divide(struct store *, size_t reserved);
 void store_unite(struct store *);
 bool store_all_done(struct store *);
+bool store_sync(struct store *); /* whether the tickets that are done are synced too; if not, the bell rings when they are */
 
 /* As those of the journal. */
 uint64_t store_submit(struct store *);

@@ -162,6 +162,15 @@ settled(struct store *store)
 }
 
 bool
+store_sync(struct store *store)
+{
+	if (store->options.journal.policy != JOURNAL_INTERVAL || settled(store))
+		return (true);
+	journal_want_commit(store->journal);
+	return (false);
+}
+
+bool
 store_is_durable(struct store *store)
 {
 	if (store->options.journal.policy == JOURNAL_INTERVAL)

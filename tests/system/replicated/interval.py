@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """The Raft logs are synced whatever sync_interval says, so it weakens no promise for replicated streams."""
 
-from harness import equal, true
-from harness.cluster import Shared
+from harness import becomes, equal, true
+from harness.cluster import META, Shared
 
 shared = Shared(volatile=True, jetstream='sync_interval: "2m"')
 case = shared.case(natsd_only=True)
@@ -31,6 +31,47 @@ def a_majority_serves_after_a_power_cut(c):
 	c.cut_power(*c.servers)
 	c.start(*followers)
 	equal(c.connect(followers[0]).state()["messages"], 5)
+
+
+@case
+def a_power_cut_after_a_scale_down_loses_nothing_that_was_replicated(c):
+	c.js.stream()
+	c.hosts()
+	c.js.fill(200)
+	c.js.stream(verb="UPDATE", num_replicas=1)
+	host, = c.hosts("S", 1)
+	becomes(lambda: {name for name, _ in c.raft_groups("A")}, {META})
+	c.cut_power(host)
+	c.recover()
+	equal(c.agreed_messages(count=1), {n + 1: str(n) for n in range(200)})
+
+
+@case
+def a_power_cut_after_a_scale_up_loses_nothing(c):
+	c.js.stream(num_replicas=1)
+	first, = c.hosts("S", 1)
+	c.js.fill(100)
+	c.js.stream(verb="UPDATE", num_replicas=3)
+	c.hosts()
+	c.js.fill(100, first=100)
+	c.cut_power(*c.servers)
+	c.recover()
+	equal(c.agreed_messages(), {n + 1: str(n) for n in range(200)})
+
+
+@case
+def a_power_cut_after_a_move_loses_no_synced_message(c):
+	old, new, _ = c.servers
+	c.js.stream(num_replicas=1, placement={"tags": [old.name]})
+	c.js.fill(200)
+	old.finish()  # which syncs them
+	c.recover()
+	c.js.stream(verb="UPDATE", num_replicas=1, placement={"tags": [new.name]})
+	becomes(old.copy_of, None)
+	becomes(lambda: {name for name, _ in c.raft_groups("A")}, {META})
+	c.cut_power(new)
+	c.recover()
+	equal(c.agreed_messages(count=1), {n + 1: str(n) for n in range(200)})
 
 
 shared.main()
