@@ -30,6 +30,7 @@ struct migration {
 	uint64_t goal_seq;
 	/* The members and learners known to have a complete copy of the stream, up to goal_seq. */
 	struct peers complete;
+	uint64_t own_commit; /* this leader's copy is on disk once its lane has synced this commit */
 	struct call call;	/* asks the members how far their copies have come */
 };
 
@@ -139,6 +140,14 @@ complete_peers(const struct step *x)
 	if (!peers_within(&current, &complete))
 		ask_positions(x->r, x->m);
 	return (complete);
+}
+
+/* Whether this leader stays a member, but has not synced its copy of the stream yet.  Messages that it has
+ * fetched as a follower are not in its Raft log, so only the other members may have them on disk. */
+static bool
+keeps_unsynced_copy(const struct step *x)
+{
+	return (peers_has(&x->desired->peers, x->r->cluster->self) && x->r->stream->lane->synced < x->m->own_commit);
 }
 
 /* ---- the steps ---- */
@@ -334,7 +343,7 @@ shrink(struct step *x)
 		return (false);
 	if (wait_for_consumers(x))
 		return (true);
-	if (answering.n < majority_of(x->desired->peers.n) || !peers_within(&answering, &x->ready))
+	if (answering.n < majority_of(x->desired->peers.n) || !peers_within(&answering, &x->ready) || keeps_unsynced_copy(x))
 		return (wait_for(x, "catchup", "waiting for desired peers to catch up"));
 	if (!choose_running(x, &extra, x->members.n - 1, &rest) || peers_common(&rest, &x->live).n < majority_of(rest.n))
 		return (wait_for(x, "quorum", "waiting for quorum to remove peer"));
@@ -427,8 +436,10 @@ migration_tend(struct replica *r)
 		evict(&x);
 	if (r->duty != DUTY_LEAD)
 		return;
-	if (r->migration == NULL)
+	if (r->migration == NULL) {
 		r->migration = must_alloc(sizeof(*r->migration));
+		r->migration->own_commit = r->consumer == NULL ? lane_sync(r->stream->lane) : 0;
+	}
 	x.m = r->migration;
 	drive(&x);
 	if (!x.has_polled)

@@ -2,7 +2,8 @@
 """The Raft logs are synced whatever sync_interval says, so it weakens no promise for replicated streams."""
 
 from harness import becomes, equal, true
-from harness.cluster import META, Shared
+from harness.cluster import META, Shared, eventually
+from harness.volatile_disk import STORE_SYNCS
 
 shared = Shared(volatile=True, jetstream='sync_interval: "2m"')
 case = shared.case(natsd_only=True)
@@ -43,6 +44,25 @@ def a_power_cut_after_a_scale_down_loses_nothing_that_was_replicated(c):
 	becomes(lambda: {name for name, _ in c.raft_groups("A")}, {META})
 	c.cut_power(host)
 	c.recover()
+	equal(c.agreed_messages(count=1), {n + 1: str(n) for n in range(200)})
+
+
+@case
+def a_scale_down_keeps_the_other_copies_until_the_leader_has_synced(c):
+	"""The leader's Raft log need not have all messages, since it may have fetched some as a follower."""
+	c.js.stream()
+	leader, *others = c.hosts()
+	c.js.fill(200)
+	leader.stall_disk(STORE_SYNCS)
+	c.js.send_request("$JS.API.STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": 1})
+
+	def is_waiting():
+		true(all(node.copy_of() for node in others), "the other copies are kept")
+		reply = c.js.attempt("$JS.API.STREAM.INFO.S")
+		return reply and "waiting for desired peers to catch up" in reply.text
+	eventually(is_waiting, "a scale-down that waits")
+	leader.stall_disk(False)
+	c.hosts("S", 1)
 	equal(c.agreed_messages(count=1), {n + 1: str(n) for n in range(200)})
 
 
