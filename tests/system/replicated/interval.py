@@ -69,7 +69,7 @@ def a_scale_down_keeps_the_other_copies_until_the_leader_has_synced(c):
 @case
 def a_power_cut_after_a_scale_up_loses_nothing(c):
 	c.js.stream(num_replicas=1)
-	first, = c.hosts("S", 1)
+	c.hosts("S", 1)
 	c.js.fill(100)
 	c.js.stream(verb="UPDATE", num_replicas=3)
 	c.hosts()
