@@ -4,6 +4,7 @@
 from harness import becomes, equal, true
 from harness.cluster import META, Shared, eventually
 from harness.volatile_disk import STORE_SYNCS
+from harness.web import raftz
 
 shared = Shared(volatile=True, jetstream='sync_interval: "2m"')
 case = shared.case(natsd_only=True)
@@ -64,6 +65,47 @@ def a_scale_down_keeps_the_other_copies_until_the_leader_has_synced(c):
 	leader.stall_disk(False)
 	c.hosts("S", 1)
 	equal(c.agreed_messages(count=1), {n + 1: str(n) for n in range(200)})
+
+
+def scale_beside_a_yardstick(c, replicas):
+	"""Asks to scale S, and returns when a memory stream, which needs no sync, has since been scaled down and up six times."""
+	c.js.send_request("$JS.API.STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": replicas})
+	for count in (1, 3) * 6:
+		c.js.stream("M", "UPDATE", storage="memory", num_replicas=count)
+		c.hosts("M", count)
+
+
+@case
+def a_scale_down_keeps_the_other_copies_until_a_remaining_follower_has_synced(c):
+	c.js.stream()
+	c.js.stream("M", storage="memory")
+	leader, *followers = c.hosts()
+	c.elect(leader, META)
+	c.js.fill(200)
+	for node in followers:
+		node.stall_disk(STORE_SYNCS)
+	scale_beside_a_yardstick(c, 2)
+	true(all(node.copy_of() for node in followers), "all copies are kept")
+	for node in followers:
+		node.stall_disk(False)
+	c.hosts("S", 2)
+	equal(c.agreed_messages(count=2), {n + 1: str(n) for n in range(200)})
+
+
+@case
+def a_scale_up_opens_no_group_until_the_only_copy_has_synced_that_it_has_one(c):
+	"""Otherwise it could serve alone again after a power cut."""
+	c.js.stream(num_replicas=1)
+	c.js.stream("M", storage="memory")
+	host, = c.hosts("S", 1)
+	c.elect(c.others(host)[0], META)
+	c.js.fill(200)
+	host.stall_disk(STORE_SYNCS)
+	scale_beside_a_yardstick(c, 3)
+	equal([name for groups in raftz(host, "acc=A").values() for name in groups if name.startswith("S-R3F")], [])
+	host.stall_disk(False)
+	c.hosts()
+	equal(c.agreed_messages(), {n + 1: str(n) for n in range(200)})
 
 
 @case
