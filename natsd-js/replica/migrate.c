@@ -264,7 +264,10 @@ choose_survivors(struct step *x)
 
 	if (!x->desired->scale_down)
 		return (false);
-	if (!choose_running(x, &x->desired->peers, asset_replicas(x->asset, x->asset->applied), &kept))
+	/* The choice is final, so it should not fall on a disk that hangs.  A leader with such a disk
+	 * steps down meanwhile.  The others have ROLL_CALL_NS to report a synced copy. */
+	if (keeps_unsynced_copy(x) || !choose_running(x, &x->desired->peers, asset_replicas(x->asset, x->asset->applied), &kept) ||
+	    (!peers_within(&kept, &x->ready) && x->r->stream->js->now - x->m->roll_call->began_at < ROLL_CALL_NS))
 		return (wait_for(x, "meta", description));
 	return (report(x, "scale_down_peers", &kept, false, description));
 }

@@ -49,7 +49,7 @@ def a_power_cut_after_a_scale_down_loses_nothing_that_was_replicated(c):
 
 
 @case
-def a_scale_down_keeps_the_other_copies_until_the_leader_has_synced(c):
+def a_scale_down_keeps_another_copy_than_that_of_a_leader_that_cannot_sync(c):
 	"""The leader's Raft log need not have all messages, since it may have fetched some as a follower."""
 	c.js.stream()
 	leader, *others = c.hosts()
@@ -57,14 +57,25 @@ def a_scale_down_keeps_the_other_copies_until_the_leader_has_synced(c):
 	leader.stall_disk(STORE_SYNCS)
 	c.js.send_request("$JS.API.STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": 1})
 
-	def is_waiting():
-		true(all(node.copy_of() for node in others), "the other copies are kept")
-		reply = c.js.attempt("$JS.API.STREAM.INFO.S")
-		return reply and "waiting for desired peers to catch up" in reply.text
-	eventually(is_waiting, "a scale-down that waits")
+	def has_ended():
+		true(any(node.copy_of() for node in others), "a synced copy is kept")
+		return leader.copy_of() is None
+	eventually(has_ended, "a scale-down to another server")
 	leader.stall_disk(False)
 	c.hosts("S", 1)
 	equal(c.agreed_messages(count=1), {n + 1: str(n) for n in range(200)})
+
+
+@case
+def a_scale_down_to_two_drops_the_leader_that_cannot_sync(c):
+	c.js.stream()
+	leader, *others = c.hosts()
+	c.js.fill(200)
+	leader.stall_disk(STORE_SYNCS)
+	c.js.send_request("$JS.API.STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": 2})
+	becomes(leader.copy_of, None)
+	leader.stall_disk(False)
+	equal(set(c.hosts("S", 2)), set(others))
 
 
 def scale_beside_a_yardstick(c, replicas):
