@@ -52,7 +52,7 @@ group_of(const char *info_verb)
 
 /* ---- the meta log ---- */
 
-#define GOOD "'name':'GOOD','ack_policy':'explicit','ack_wait':600" S ",'max_deliver':-1,'max_waiting':9"
+#define GOOD "'name':'GOOD','ack_policy':'explicit','inactive_threshold':600" S ",'ack_wait':600" S ",'max_deliver':-1,'max_waiting':9"
 
 /* asset: its members beside those that all assignments have. */
 static const char *
@@ -113,7 +113,7 @@ static void
 change_order_key(void)
 {
 	acknowledge(next("X", "GOOD", 1), "+WPI");
-	assign_consumer("GOOD", GOOD ",'inactive_threshold':600" S ",'metadata':{'natsd.order_key':'2'}");
+	assign_consumer("GOOD", GOOD ",'metadata':{'natsd.order_key':'2'}");
 	await_log("GOOD goes~back~to~its~ack~floor");
 	(void)next("X", "GOOD", 1);
 }
