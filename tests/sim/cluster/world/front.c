@@ -217,14 +217,22 @@ answer_ping(const struct subscription *s, const struct packet *m)
 }
 
 static void
+report_stats(void *front)
+{
+	const struct front *f = front;
+
+	if (f->server != NULL && !f->server->is_lame)
+		report(f->server, str_of(text_of("$SYS.SERVER.%s.STATSZ", f->server->options.server_id)), true);
+}
+
+static void
 report_regularly(void *front)
 {
 	struct front *f = front;
 
 	if (f->server == NULL || f->server->is_lame)
 		return;
-	report(f->server, str_of(text_of("$SYS.SERVER.%s.STATSZ", f->server->options.server_id)),
-	    true);
+	report_stats(f);
 	f->report_ns = MIN(f->report_ns * 2, REPORT_NS);
 	schedule_at(now() + f->report_ns, report_regularly, f);
 }
@@ -262,10 +270,13 @@ tell_heard(struct front *f, const struct watch *w)
 }
 
 void
-front_interest_changed(unsigned server)
+front_interest_changed(unsigned server, const struct subscription *added)
 {
 	struct front *f = servers[server].front;
 
+	/* As natsd-front does, so that the other servers learn of a restart as soon as a route opens. */
+	if (f != NULL && added != NULL && added->account == ACCOUNT_SYSTEM && str_eq(added->subject, STR("$SYS.SERVER.*.STATSZ")))
+		schedule_at(now(), report_stats, f);
 	for (unsigned i = 0; f != NULL && i < f->watch_count; i++) {
 		struct watch *w = &f->watches[i];
 

@@ -47,7 +47,7 @@ struct node {
 static struct node nodes[SERVERS_MAX];
 static struct dice dice;
 static int64_t usual_delay_ns;
-static void (*interest_changed)(unsigned server);
+static void (*interest_changed)(unsigned server, const struct subscription *added);
 
 static void send_on_route(unsigned from, unsigned to, uint32_t account, struct transit);
 static bool deliver(unsigned server, const struct packet *);
@@ -91,7 +91,7 @@ learn(unsigned server, const struct subscription *s)
 	if (in->count == INTEREST_MAX)
 		lockstep_fail("too many subscriptions");
 	in->list[in->count++] = s;
-	interest_changed(server);
+	interest_changed(server, s);
 }
 
 static void
@@ -102,7 +102,7 @@ forget(unsigned server, const struct subscription *s)
 	for (unsigned i = 0; i < in->count; i++)
 		if (in->list[i] == s)
 			in->list[i] = in->list[--in->count];
-	interest_changed(server);
+	interest_changed(server, NULL);
 }
 
 static void
@@ -113,7 +113,7 @@ forget_server(unsigned server, unsigned other)
 		for (unsigned i = in->count; i-- > 0;)
 			if (in->list[i]->server == other)
 				in->list[i] = in->list[--in->count];
-	interest_changed(server);
+	interest_changed(server, NULL);
 }
 
 /* The first bytes rule out most wildcards, which makes the search through all of them fast. */
@@ -425,7 +425,7 @@ router_ping(unsigned server)
 }
 
 void
-router_begin(uint64_t seed, int64_t delay_ns, void (*changed)(unsigned server))
+router_begin(uint64_t seed, int64_t delay_ns, void (*changed)(unsigned server, const struct subscription *added))
 {
 	dice = dice_for(seed, "routes", 0);
 	usual_delay_ns = delay_ns;

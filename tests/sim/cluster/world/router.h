@@ -45,8 +45,8 @@ struct route {
 /* packet_copy - in one block, for free(). */
 struct packet *packet_copy(const struct packet *);
 
-/* router_begin - `changed` is called when a server has learnt of a change of interest. */
-void router_begin(uint64_t seed, int64_t delay_ns, void (*changed)(unsigned server));
+/* router_begin - `changed` is called when a server has learnt of a change of interest; `added` is NULL if interest has ended. */
+void router_begin(uint64_t seed, int64_t delay_ns, void (*changed)(unsigned server, const struct subscription *added));
 
 /* router_subscribe - copies it and its texts.  The copy lives for the rest of the run. */
 struct subscription *router_subscribe(unsigned server, const struct subscription *);

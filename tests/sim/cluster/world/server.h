@@ -134,7 +134,7 @@ void front_start(struct server *);
 void front_stop(struct server *);
 void front_announce_lame_duck(struct server *);
 void front_announce_shutdown(struct server *);
-void front_interest_changed(unsigned server);
+void front_interest_changed(unsigned server, const struct subscription *added);
 
 /* front_serve - handles what the program has written to its ring. */
 void front_serve(struct program *);
