@@ -517,6 +517,7 @@ interval_sync(struct journal *j, struct err *err)
 		atomic_fetch_add(&j->faults, 1);
 		if (repair_begin(j) != 0) {
 			/* Only the writers still have these commits: they may now save them elsewhere. */
+			atomic_store(&j->lost, j->number);
 			atomic_store(&j->synced, j->number);
 			errno = error;
 			return (broken(j, "sync", err));

@@ -222,6 +222,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
 
 /*
  * journal_synced - commits up to this one are synced (JOURNAL_NONE: written).
+ * journal_has_lost_commits - some of those only count as synced, and the writers have not saved and released them yet.
  * journal_free_segments - how many more segments can be filled before something must be released.
  * journal_use_last - while this is set, any commit may take the last free segment, which is otherwise kept for one
  *	that records a release.  That one then gets a file beyond options.segments.
@@ -244,6 +245,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  * journal_error - false: all is well; true: commits fail, with the reason.
  */
 uint64_t journal_synced(const struct journal *);
+bool journal_has_lost_commits(const struct journal *);
 unsigned journal_free_segments(const struct journal *);
 void journal_use_last(struct journal *, bool);
 void journal_leave_free(struct journal *, uint64_t bytes);

@@ -153,6 +153,7 @@ struct journal {
 	_Atomic uint64_t groups; /* joint submits that are complete ... */
 	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
+	_Atomic uint64_t lost; /* the last commit that counts as synced although its sync has failed */
 	_Atomic unsigned free_segments, faults;
 	_Atomic uint64_t bytes, spare_bytes;
 	_Atomic uint64_t leave_free;

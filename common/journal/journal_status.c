@@ -11,6 +11,12 @@ journal_synced(const struct journal *j)
 	return (atomic_load_explicit(&j->synced, memory_order_acquire));
 }
 
+bool
+journal_has_lost_commits(const struct journal *j)
+{
+	return (atomic_load(&j->lost) > atomic_load(&j->released));
+}
+
 unsigned
 journal_free_segments(const struct journal *j)
 {

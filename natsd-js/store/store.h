@@ -154,6 +154,7 @@ void store_divide(struct store *, size_t reserved);
 void store_unite(struct store *);
 bool store_all_done(struct store *);
 bool store_sync(struct store *); /* whether the tickets that are done are synced too; if not, the bell rings when they are */
+bool store_has_lost_sync(const struct store *); /* a sync has failed beyond repair, and no checkpoint has saved its changes yet */
 
 /* As those of the journal. */
 uint64_t store_submit(struct store *);

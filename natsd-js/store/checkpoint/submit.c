@@ -171,6 +171,12 @@ store_sync(struct store *store)
 }
 
 bool
+store_has_lost_sync(const struct store *store)
+{
+	return (journal_has_lost_commits(store->journal));
+}
+
+bool
 store_is_durable(struct store *store)
 {
 	if (store->options.journal.policy == JOURNAL_INTERVAL)

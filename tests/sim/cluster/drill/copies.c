@@ -368,3 +368,56 @@ cut_power_in_scale_down(void)
 	(void)state_soon("X", "'messages':3,");
 	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_ack_pending':1, 'num_pending':1,");
 }
+
+/* ---- a disk that fails while it gets the only copy ---- */
+
+static void
+sync_seldom(struct options *o)
+{
+	o->js_sync_interval = 120 * SECONDS;
+}
+
+/* Returns before that server has synced the messages: at once, or when it fetches the stream that moves there. */
+static void
+leave_only_copy_to(struct server *s)
+{
+	create("X", drill.is_second_form ? on_server(&servers[0]) : R3);
+	if (!drill.is_second_form)
+		lead_from("STREAM", "X", s);
+	put_row((struct row_of_puts){ "X", 1, 3, 1, 0, false });
+	disk_faults_of(&s->programs[JS])->delay_ns = STORE_SYNC_NS;
+	(void)send_as(drill.user, "$JS.API.STREAM.UPDATE.X", "", stream_json("X", drill.is_second_form ? on_server(s) : "'num_replicas':1"));
+	if (drill.is_second_form)
+		await_log("n2 Catchup");
+}
+
+/*
+ * With sync_interval, a stream is scaled down to one replica, or in the second form moved.  The disk of the remaining copy fails
+ * each sync and each read, so another copy must be kept.  Then that disk recovers, with or without a power cut.
+ */
+void
+lose_sync_of_remaining_copy(void)
+{
+	struct server *s = &servers[1];
+	struct disk_faults *faults = disk_faults_of(&s->programs[JS]);
+
+	lockstep->tuning.tracks_unsynced = true;
+	drill.adjust = sync_seldom;
+	drill.has_damage = true;
+	stage_start(3);
+	client_connect(drill.user, &servers[2]);
+	leave_only_copy_to(s);
+	s->had_disk_fault = s->had_failed_reads = true;
+	*faults = (struct disk_faults){ .delay_ns = STORE_SYNC_NS, .failing = FAIL_SYNCS | FAIL_READS, .percent = 100 };
+	fiber_sleep(8 * SECONDS);
+	confirm(messages_on(&servers[0]) == 3 || messages_on(&servers[2]) == 3, "a copy on a sound disk is kept");
+	*faults = (struct disk_faults){ .failing = 0 };
+	if (dice_percent(&drill.dice, 50)) {
+		server_cut_power(s, &drill.dice);
+		start(s);
+	}
+	for (int64_t deadline = now() + RECOVERY_NS; messages_on(servers) + messages_on(s) + messages_on(&servers[2]) != 3; fiber_sleep(100 * MS))
+		confirm(now() < deadline, "one copy remains");
+	(void)expect_soon(drill.user, "X.a", "Nats-Msg-Id: 4|", "p4", "'seq':4");
+	has("X", 1);
+}

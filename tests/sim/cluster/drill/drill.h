@@ -81,6 +81,7 @@
 	D(interrupt_refill_of_log, "stranded-log", 0) \
 	D(leave_learner_with_only_copy, "fuller-learner", 0) \
 	D(cut_power_in_scale_down, "cut-scale-down", 0) \
+	D(lose_sync_of_remaining_copy, "lost-sync", 0) \
 	/* letters.c */ \
 	D(lose_sender_of_letters, "lost-sender", 0) \
 	/* errors.c */ \
