@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/natsd-js/store_rig.h"
@@ -444,6 +445,78 @@ START_TEST(a_copy_that_fails_leaves_no_files)
 }
 END_TEST
 
+/* ---- a sync that has failed beyond repair ---- */
+
+static struct store *
+open_with_interval(struct disk *d)
+{
+	struct store_options o = rig_options();
+	struct store *store;
+
+	o.journal.policy = JOURNAL_INTERVAL;
+	o.journal.interval_ns = INT64_MAX;
+	o.write_age_ns = NS_PER_S;
+	ck_assert_ptr_nonnull(store = store_open(d, &o, NULL));
+	return (store);
+}
+
+/* Commits a change of the stream's state.  Its sync fails, and the journal cannot be read back at that moment. */
+static void
+lose_sync(struct store *store, struct disk *faulty, struct stream *s)
+{
+	(void)store_run(store); /* a sync may still be requested */
+	ck_assert(stream_put(s, STR("key"), STR("value"), NULL) == RESULT_OK);
+	(void)store_submit(store);
+	(void)store_run(store);
+	disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
+	    .kinds = 1u << DISK_CALL_SYNC | 1u << DISK_CALL_READ, .nth = 1, .for_good = true });
+	ck_assert(!store_sync(store));
+	(void)store_run(store);
+	disk_faulty_plan(faulty, &(struct fault_plan){ .nth = 0 });
+	ck_assert(store_has_lost_sync(store));
+}
+
+/* The journal is almost empty, so only the lost sync gives a reason to copy the stuck stream's records.
+ * _i: the lost commit changes the sound stream; the stuck one. */
+START_TEST(a_lost_sync_is_made_good_beside_a_stuck_stream)
+{
+	struct disk *below = disk_memory(64u << 20), *faulty = disk_faulty(below), *image;
+	struct choice nothing_unsynced = { .chance = true };
+	const char *changed = _i == 0 ? "good" : "bad";
+	struct mono now = mono_now();
+	struct store *store;
+	struct stream *bad;
+	struct str value;
+
+	spoilt = rig_disk(faulty);
+	store = open_with_interval(rig_disk_of(spoilt));
+	bad = rig_make(store, "bad");
+	ck_assert_uint_eq(rig_put(store, rig_make(store, "good")), 1);
+	rig_checkpoint(store);
+	spoil(bad, EIO);
+	ck_assert_uint_eq(rig_put(store, bad), 1);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_ERROR);
+	ck_assert_uint_eq(kept_files(below), 0);
+	lose_sync(store, faulty, rig_find(store, changed));
+	for (unsigned i = 0; store_has_lost_sync(store); i++) {
+		ck_assert_uint_lt(i, 100);
+		turns(store, &now, 1);
+	}
+	ck_assert_ptr_nonnull(stream_fenced(bad));
+	image = disk_memory_image(below, &nothing_unsynced);
+	store_abandon(store);
+	store = open_with_interval(image);
+	all_there(rig_find(store, "bad"), 1, 0);
+	all_there(rig_find(store, "good"), 1, 0);
+	ck_assert(stream_get(rig_find(store, changed), STR("key"), &value) == RESULT_OK);
+	store_abandon(store);
+	disk_free(image);
+	rig_disk_free(spoilt);
+	disk_free(faulty);
+	disk_free(below);
+}
+END_TEST
+
 UNIT_MAIN("store_stuck",
     tcase_add_test(tc, a_copy_that_fails_leaves_no_files);
     tcase_add_test(tc, others_go_on_beside_one_with_files);
@@ -453,4 +526,5 @@ UNIT_MAIN("store_stuck",
     tcase_add_test(tc, deleted_stays_deleted);
     tcase_add_test(tc, the_last_change_is_kept);
     tcase_add_test(tc, a_stuck_erasure_holds_up_no_other);
+    tcase_add_loop_test(tc, a_lost_sync_is_made_good_beside_a_stuck_stream, 0, 2);
     tcase_add_loop_test(tc, power_cuts_at_any_time, 0, 2);)
