@@ -375,9 +375,11 @@ static void
 sync_seldom(struct options *o)
 {
 	o->js_sync_interval = 120 * SECONDS;
+	if (drill.is_second_form) /* or a checkpoint would meet the fault before the requested sync does */
+		o->write_cache_age = 120 * SECONDS;
 }
 
-/* Returns before that server has synced the messages: at once, or when it fetches the stream that moves there. */
+/* Returns before that server has synced the messages: at once, or when it has fetched the stream that moves there. */
 static void
 leave_only_copy_to(struct server *s)
 {
@@ -387,8 +389,8 @@ leave_only_copy_to(struct server *s)
 	put_row((struct row_of_puts){ "X", 1, 3, 1, 0, false });
 	disk_faults_of(&s->programs[JS])->delay_ns = STORE_SYNC_NS;
 	(void)send_as(drill.user, "$JS.API.STREAM.UPDATE.X", "", stream_json("X", drill.is_second_form ? on_server(s) : "'num_replicas':1"));
-	if (drill.is_second_form)
-		await_log("n2 Catchup");
+	while (drill.is_second_form && messages_on(s) < 3)
+		fiber_sleep(MS);
 }
 
 /*
@@ -411,6 +413,9 @@ lose_sync_of_remaining_copy(void)
 	*faults = (struct disk_faults){ .delay_ns = STORE_SYNC_NS, .failing = FAIL_SYNCS | FAIL_READS, .percent = 100 };
 	fiber_sleep(8 * SECONDS);
 	confirm(messages_on(&servers[0]) == 3 || messages_on(&servers[2]) == 3, "a copy on a sound disk is kept");
+	/* A move gives the lead to a member that has reported a synced copy. */
+	if (drill.is_second_form)
+		confirm(strstr(drill.log, "n2 JetStream cluster new leader for stream") == NULL, "the unsynced copy has not led");
 	*faults = (struct disk_faults){ .failing = 0 };
 	if (dice_percent(&drill.dice, 50)) {
 		server_cut_power(s, &drill.dice);
