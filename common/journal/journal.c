@@ -504,6 +504,20 @@ broken(struct journal *j, const char *what, struct err *err)
 	return (-1);
 }
 
+/* The commits that no writer needs are released. */
+static void
+release_unneeded(struct journal *j)
+{
+	uint64_t least = journal_synced(j), needs, now = atomic_load(&j->released);
+
+	for (const struct journal_writer *o = j->writers; o != NULL; o = o->next) {
+		needs = atomic_load(&o->needs);
+		least = needs < least ? needs : least;
+	}
+	while (least > now && !atomic_compare_exchange_weak(&j->released, &now, least))
+		;
+}
+
 /* Interval policy: what was written so far becomes durable. */
 static int
 interval_sync(struct journal *j, struct err *err)
@@ -519,6 +533,7 @@ interval_sync(struct journal *j, struct err *err)
 			/* Only the writers still have these commits: they may now save them elsewhere. */
 			atomic_store(&j->lost, j->number);
 			atomic_store(&j->synced, j->number);
+			release_unneeded(j); /* empty commits have no writer to release them */
 			errno = error;
 			return (broken(j, "sync", err));
 		}
@@ -644,20 +659,6 @@ interval_is_over(const struct journal *j)
 {
 	return (j->options.policy == JOURNAL_INTERVAL &&
 	    mono_now().ns - j->synced_ns >= j->options.interval_ns);
-}
-
-/* The commits that no writer needs are released. */
-static void
-release_unneeded(struct journal *j)
-{
-	uint64_t least = journal_synced(j), needs, now = atomic_load(&j->released);
-
-	for (const struct journal_writer *o = j->writers; o != NULL; o = o->next) {
-		needs = atomic_load(&o->needs);
-		least = needs < least ? needs : least;
-	}
-	while (least > now && !atomic_compare_exchange_weak(&j->released, &now, least))
-		;
 }
 
 /* true: a commit has to say what is released. */

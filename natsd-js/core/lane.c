@@ -322,7 +322,7 @@ static void
 submit(struct lane *l)
 {
 	struct lane *each;
-	bool changed, is_complete;
+	bool changed;
 
 	LANE_FOREACH(each, l)
 		(void)lane_flush(each);
@@ -341,12 +341,11 @@ submit(struct lane *l)
 	if (changed)
 		l->events |= WAIT_ROOM;
 	/* If some changed state did not fit into this commit, the output may depend on it, and so
-	 * waits for the next commit.  It also waits while a requested sync cannot be fulfilled. */
-	is_complete = all_flushed(l) && !(l->wants_sync && store_has_lost_sync(l->store));
-	l->in_flight.outbox_end = is_complete ? l->outbox.end : l->outbox.committed;
-	l->in_flight.fulfils_sync = l->wants_sync && is_complete;
+	 * waits for the next commit. */
+	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
+	l->in_flight.fulfils_sync = l->wants_sync && all_flushed(l) && !store_has_lost_sync(l->store);
 	l->wants_sync &= !l->in_flight.fulfils_sync;
-	l->in_flight.part = is_complete ? l->part : l->part_safe;
+	l->in_flight.part = all_flushed(l) ? l->part : l->part_safe;
 	l->part++;
 	l->in_flight.awaited |= changed || l->in_flight.fulfils_sync || l->in_flight.outbox_end > l->outbox.committed;
 	l->flush_waits = !changed && !all_flushed(l);
@@ -370,24 +369,11 @@ all_synced(const struct lane *first)
 	return (true);
 }
 
-/* Leaves the sync and the output to a later commit.  The commit in flight ends nevertheless: the
- * checkpoint that saves its changes can begin only when all later changes are submitted too. */
-static void
-postpone_sync(struct lane *l)
-{
-	l->wants_sync = true;
-	l->in_flight.fulfils_sync = false;
-	l->in_flight.outbox_end = l->outbox.committed;
-	l->in_flight.part = l->part_safe;
-}
-
 static void
 track_durable(struct lane *l, int64_t now)
 {
 	if (l->in_flight.number == 0 || !store_all_done(l->store) || (l->in_flight.fulfils_sync && !all_synced(l)))
 		return;
-	if (l->in_flight.fulfils_sync && store_has_lost_sync(l->store))
-		postpone_sync(l);
 	if (l->in_flight.outbox_end > l->outbox.committed) {
 		KILL_POINT("js: committed");
 		outbox_commit(&l->outbox, l->in_flight.outbox_end);
@@ -404,7 +390,9 @@ track_durable(struct lane *l, int64_t now)
 		memos_advance(&l->memory->copies, l->in_flight.since - 1);
 	l->part_safe = l->in_flight.part;
 	l->durable = l->in_flight.number;
-	if (l->in_flight.fulfils_sync)
+	if (l->in_flight.fulfils_sync && store_has_lost_sync(l->store))
+		l->wants_sync = true; /* a later commit fulfils it, once a checkpoint has saved the changes */
+	else if (l->in_flight.fulfils_sync)
 		l->synced = l->durable;
 	l->in_flight.number = 0;
 	if (l->in_flight.awaited)

@@ -273,9 +273,10 @@ lane_hurry(struct lane *l)
 }
 
 /*
- * lane_sync - has all changes so far, and all dirty state, synced soon.  That is so when `synced` reaches the result,
- *	and the lane's output waits for it too.  `durable` promises less: a full commit leaves dirty state to the
- *	next, and with sync_interval a commit is only written.  Use it before giving up another copy of the data.
+ * lane_sync - has all changes so far, and all dirty state, synced soon.  That is so when `synced` reaches the result.
+ *	The lane's output waits for the sync too, unless that is lost (store_has_lost_sync).  `durable` promises less:
+ *	a full commit leaves dirty state to the next, and with sync_interval a commit is only written.  Use it before
+ *	giving up another copy of the data.
  */
 static inline uint64_t
 lane_sync(struct lane *l)

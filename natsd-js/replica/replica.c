@@ -196,6 +196,8 @@ replica_sync(struct replica *r, enum sync_event event)
 	const struct sync_rules *before = replica_rules(r);
 
 	r->log.stage = sync_next(r->log.stage, event);
+	if (!replica_rules(r)->complete)
+		r->complete_commit = 0;
 	if (!sync_is_fetching(r->log.stage))
 		catchup_cancel(r);
 	if (replica_rules(r) != before)

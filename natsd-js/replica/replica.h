@@ -283,6 +283,7 @@ struct replica {
 	bool held_back;
 	bool unannounced; /* the advisory of its creation has yet to be published */
 	uint64_t successor, joined_commit, left_commit;
+	uint64_t complete_commit; /* the first lane_sync for a leader since the copy became complete; 0: none */
 	int64_t quorum_advised_at;
 	char *failure; /* why the replica cannot apply its log; NULL if it can */
 	struct timer timer;

@@ -206,6 +206,22 @@ replica_fault(const struct replica *r)
 
 /* ---- subscriptions ---- */
 
+/* Has a complete copy synced, and returns whether the reply may call it complete.  With sync_interval,
+ * the reply is sent even if that sync is lost, so one for an earlier request must have succeeded. */
+static bool
+confirm_copy(struct replica *r)
+{
+	struct lane *lane = r->stream->lane;
+	uint64_t commit;
+
+	if (!replica_rules(r)->complete)
+		return (false);
+	commit = lane_sync(lane);
+	if (r->complete_commit == 0)
+		r->complete_commit = commit;
+	return (!r->group.unsynced || lane->synced >= r->complete_commit);
+}
+
 static void
 take_info_request(struct request *rq, void *replica)
 {
@@ -241,10 +257,8 @@ take_info_request(struct request *rq, void *replica)
 		/* Reply only when the reported state is durable.  If the stream is being moved to
 		 * this server, the reply may cause the copy on the old server to be deleted. */
 		asked.lane = r->stream->lane;
-		if (replica_rules(r)->complete)
-			(void)lane_sync(asked.lane);
 		write_peer(&j, "peer", r->cluster->self);
-		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);
+		json_kbool_oe(&j, "catching_up", !confirm_copy(r));
 		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
 		if (request_yield(rq, successor_answer(&j, r, question)))

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-js/store/commit/commit.h"
 #include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"
@@ -476,6 +477,26 @@ lose_sync(struct store *store, struct disk *faulty, struct stream *s)
 	ck_assert(store_has_lost_sync(store));
 }
 
+/* An idle store begins no checkpoint, and has no change to save. */
+START_TEST(the_lost_sync_of_an_empty_commit_needs_no_checkpoint)
+{
+	struct disk *below = disk_memory(64u << 20), *faulty = disk_faulty(below);
+	struct store *store = open_with_interval(faulty);
+
+	ck_assert_uint_eq(rig_put(store, rig_make(store, "good")), 1);
+	rig_checkpoint(store);
+	disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
+	    .kinds = 1u << DISK_CALL_SYNC | 1u << DISK_CALL_READ, .nth = 1, .for_good = true });
+	journal_want_commit(store->journal);
+	(void)store_run(store);
+	ck_assert(disk_faulty_hit(faulty));
+	ck_assert(!store_has_lost_sync(store));
+	store_abandon(store);
+	disk_free(faulty);
+	disk_free(below);
+}
+END_TEST
+
 /* The journal is almost empty, so only the lost sync gives a reason to copy the stuck stream's records.
  * _i: the lost commit changes the sound stream; the stuck one. */
 START_TEST(a_lost_sync_is_made_good_beside_a_stuck_stream)
@@ -526,5 +547,6 @@ UNIT_MAIN("store_stuck",
     tcase_add_test(tc, deleted_stays_deleted);
     tcase_add_test(tc, the_last_change_is_kept);
     tcase_add_test(tc, a_stuck_erasure_holds_up_no_other);
+    tcase_add_test(tc, the_lost_sync_of_an_empty_commit_needs_no_checkpoint);
     tcase_add_loop_test(tc, a_lost_sync_is_made_good_beside_a_stuck_stream, 0, 2);
     tcase_add_loop_test(tc, power_cuts_at_any_time, 0, 2);)
