@@ -260,14 +260,16 @@ static bool
 choose_survivors(struct step *x)
 {
 	static const char description[] = "selecting peers to scale down to";
+	/* With sync_interval, a member reports its copy only after a second request, and so a second sync. */
+	int64_t patience = x->r->group.unsynced ? 3 * ROLL_CALL_NS : ROLL_CALL_NS;
 	struct peers kept = { 0 };
 
 	if (!x->desired->scale_down)
 		return (false);
 	/* The choice is final, so it should not fall on a disk that hangs.  A leader with such a disk
-	 * steps down meanwhile.  The others have ROLL_CALL_NS to report a synced copy. */
+	 * steps down meanwhile.  The others have some time to report a synced copy. */
 	if (keeps_unsynced_copy(x) || !choose_running(x, &x->desired->peers, asset_replicas(x->asset, x->asset->applied), &kept) ||
-	    (!peers_within(&kept, &x->ready) && x->r->stream->js->now - x->m->roll_call->began_at < ROLL_CALL_NS))
+	    (!peers_within(&kept, &x->ready) && x->r->stream->js->now - x->m->roll_call->began_at < patience))
 		return (wait_for(x, "meta", description));
 	return (report(x, "scale_down_peers", &kept, false, description));
 }

@@ -71,12 +71,13 @@ cut_rest(struct store *store)
 	struct checkpoint *c = store->checkpoint;
 	/* The journal has something of stuck streams that is not kept. */
 	bool owes = store->commit->stuck_count > 0 && store->commit->keep_ticket != c->ticket;
-	/* After a lost sync, those records are durable only as copies.  Copying fails if the journal is
-	 * still unreadable, so every other checkpoint goes without it and saves the other streams. */
-	bool rescues = store_has_lost_sync(store) && c->stuck_records == STUCK_RECORDS_HELD;
 
+	/* After a lost sync, those records are durable only as copies.  Copying fails if the journal is
+	 * still unreadable, so every other such checkpoint goes without it and saves the other streams. */
+	if (owes)
+		c->has_tried_rescue = store_has_lost_sync(store) && !c->has_tried_rescue;
 	c->stuck_records = owes ? STUCK_RECORDS_HELD : STUCK_RECORDS_NONE;
-	if (owes && (c->erasing || rescues || journal_is_half_full(store))) {
+	if (owes && (c->erasing || c->has_tried_rescue || journal_is_half_full(store))) {
 		c->stuck_records = STUCK_RECORDS_COPIED;
 		keep_covers(store, c->ticket);
 	}

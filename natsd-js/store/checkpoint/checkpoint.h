@@ -43,6 +43,7 @@ struct checkpoint {
 	uint64_t ticket, commit;
 	struct mono sent_at;	 /* when its work was handed to the checkpoint thread */
 	enum stuck_records stuck_records;
+	bool has_tried_rescue; /* the last checkpoint with stuck records copied them because of a lost sync */
 	/* The next checkpoint is delayed, because it would achieve little: some streams cannot be
 	 * written, and nothing was committed since the previous one. */
 	bool futile;
