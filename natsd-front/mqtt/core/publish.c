@@ -385,8 +385,28 @@ staged_name(const struct mqtt_session *s, uint16_t id)
 	return (str_of(name));
 }
 
-/* Handles JetStream's reply to storing a QoS 2 message until its PUBREL.  The stream refuses a
- * second message on one subject; that means a repeated PUBLISH, and counts as success. */
+/* Asks the client's own JetStream domain for the QoS 2 message with the packet id of r->ack. */
+static void
+load_staged(const struct passage *r, void (*done)(const struct mqtt_call *, const struct mqtt_reply *))
+{
+	struct mqtt_call call = call_for(r, done);
+
+	call.unparsed = false;
+	mqtt_get_last(r->tenant, MQTT_STAGED, STR(MQTT_STAGED_PREFIX),
+	    staged_name(r->device->session, ack_at(r->device, r->ack)->id), &call);
+}
+
+static void
+on_repeat_checked(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	settle(call, r->error);
+}
+
+/*
+ * Handles JetStream's reply to storing a QoS 2 message until its PUBREL.  The stream refuses a
+ * second message on one subject; that means a repeated PUBLISH.  But a refusal names no domain, and
+ * may come from another one across a leaf connection, so the PUBREC waits until the message is found.
+ */
 static void
 on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -399,6 +419,8 @@ on_staged(const struct mqtt_call *call, const struct mqtt_reply *r)
 		(void)err_set(&e, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", a->id);
 		mqtt_refuse(d, MQTT_PROTOCOL_ERROR, e.text);
 	}
+	if (repeated && d != NULL && !mqtt_is_closing(d))
+		load_staged(&(struct passage){ .tenant = call->tenant, .device = d, .ack = (uint32_t)call->tag }, on_repeat_checked);
 	settle(call, repeated ? NULL : r->error);
 }
 
@@ -538,7 +560,6 @@ void
 mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
 {
 	struct passage r = { .tenant = d->session->tenant, .device = d };
-	struct mqtt_call call;
 
 	if (!add_ack(&r, MQTT_PUBCOMP, id)) {
 		mqtt_close_no_memory(d, "a message of it");
@@ -546,9 +567,7 @@ mqtt_on_pubrel(struct mqtt_device *d, uint16_t id)
 	}
 	id_table_remove(&d->staged, id);
 	ack_at(d, r.ack)->loading = true;
-	call = call_for(&r, on_loaded);
-	call.unparsed = false;
-	mqtt_get_last(r.tenant, MQTT_STAGED, STR(MQTT_STAGED_PREFIX), staged_name(d->session, id), &call);
+	load_staged(&r, on_loaded);
 }
 
 /* ---- PUBLISH ---- */

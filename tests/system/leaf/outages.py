@@ -274,6 +274,29 @@ def outages(join, secure):
 		run(net, hub, edge, net.site(edge), random.Random(SEED))
 
 
+def refusal_of_another_domain_is_no_pubrec():
+	"""The site's stream also stages the edge's QoS 2 messages, and refuses a packet identifier that it has seen."""
+	with Network(False) as net:
+		_, edge = net.by_leaf()
+		leaf = net.site(edge)
+		site = client(leaf)
+		Device(leaf, "maker").link.close()
+		d = Device(edge, "meter", clean=False, user="A")
+
+		def is_staged_at_site():
+			d.offer("meter", "first", 2, id=1)
+			equal(d.read()[0], PUBREC)
+			d.ack(PUBREL, 1)
+			equal(d.read()[0], PUBCOMP)
+			return call(site, "STREAM.INFO.$MQTT_qos2in", {})["state"]["messages"] == 1
+		wait_until(is_staged_at_site, "the site's link", 30, 0.01)
+		net.cables[0].cut(3600)
+		d.offer("meter", "second", 2, id=1)
+		with contextlib.suppress(Closed, ConnectionError):
+			true(False, f"no reply while the hub is cut off, but got {d.read()}")
+
+
+add("refusal_of_another_domain_is_no_pubrec", refusal_of_another_domain_is_no_pubrec, server=False, natsd_only=True)
 for way, uses_tls in ((Network.by_leaf, False), (Network.by_leaf, True), (Network.by_gateway, True), (Network.by_gateway, False))[:3 + LONG]:
 	add(way.__name__ + "_with_tls" * uses_tls, lambda w=way, s=uses_tls: outages(w, s), server=False, natsd_only=True)
 main()
