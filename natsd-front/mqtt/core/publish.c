@@ -24,6 +24,7 @@
 #define OUTBOX_BYTES ((size_t)4 << 20)
 #define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
 #define STAGED_SUBJECT STR("Nmqtt-Subject")
+#define MISSES_MAX 8u /* lookups of a QoS 2 message that may still be on its way into the stream */
 
 struct mqtt_ack {
 	/* A QoS 2 message awaits its PUBREL in the stream MQTT_STAGED.  This is its sequence there,
@@ -36,6 +37,7 @@ struct mqtt_ack {
 	uint8_t type; /* packet type to send; 0: none, for a retained message of QoS 0 */
 	uint8_t code;
 	uint8_t calls; /* JetStream requests that must finish before this acknowledgement is sent */
+	uint8_t misses; /* lookups that have not found the QoS 2 message of this PUBREC */
 	bool loading;
 	/* this is a PUBREC, and the client's PUBREL has arrived before it was sent */
 	bool overtaken;
@@ -392,14 +394,22 @@ load_staged(const struct passage *r, void (*done)(const struct mqtt_call *, cons
 	struct mqtt_call call = call_for(r, done);
 
 	call.unparsed = false;
+	call.delayed = ack_at(r->device, r->ack)->misses > 0;
 	mqtt_get_last(r->tenant, MQTT_STAGED, STR(MQTT_STAGED_PREFIX),
 	    staged_name(r->device->session, ack_at(r->device, r->ack)->id), &call);
 }
 
+/* After another domain's refusal, the lookup may have overtaken the commit in a cluster of our own. */
 static void
 on_repeat_checked(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	settle(call, r->error);
+	struct mqtt_device *d = mqtt_call_device(call);
+	bool asks_again = r->code == MQTT_JS_NO_MESSAGE && d != NULL && !mqtt_is_closing(d) &&
+	    ++ack_at(d, call->tag)->misses < MISSES_MAX;
+
+	if (asks_again)
+		load_staged(&(struct passage){ .tenant = call->tenant, .device = d, .ack = (uint32_t)call->tag }, on_repeat_checked);
+	settle(call, asks_again ? NULL : r->error);
 }
 
 /*

@@ -74,7 +74,7 @@ cut_rest(struct store *store)
 
 	/* After a lost sync, those records are durable only as copies.  Copying fails if the journal is
 	 * still unreadable, so every other such checkpoint goes without it and saves the other streams. */
-	if (owes)
+	if (owes || !store_has_lost_sync(store))
 		c->has_tried_rescue = store_has_lost_sync(store) && !c->has_tried_rescue;
 	c->stuck_records = owes ? STUCK_RECORDS_HELD : STUCK_RECORDS_NONE;
 	if (owes && (c->erasing || c->has_tried_rescue || journal_is_half_full(store))) {

@@ -15,7 +15,7 @@ import time
 from harness import LONG, SEED, Closed, add, before, equal, main, seconds, true, wait_until
 from harness.certs import Authority
 from harness.claims import ask
-from harness.leaves import block, client, listener, port, start
+from harness.leaves import block, client, leafs, listener, port, reserved_port, start
 from harness.mqtt import CONNACK, PUBACK, PUBCOMP, PUBREC, PUBREL, Device
 from harness.topology import Relay, hang_up
 from harness.web import page
@@ -115,9 +115,12 @@ class Network(contextlib.ExitStack):
 
 	def by_leaf(self):
 		hub = self.server(mqtt("hub") + jetstream("hub") + ACCOUNTS + listener(self.tls))
+		return hub, self.edge(hub)
+
+	def edge(self, hub):
 		users = ACCOUNTS[ACCOUNTS.index("users: [{user: A"):ACCOUNTS.index(",\n\t    imports")]
-		return hub, self.server(mqtt("edge", "js_domain: hub") + f"accounts {{ A {{ {users} }} }}\n" +
-		                        self.leafnodes(self.remote(hub, "A", "account: A"), listen=True))
+		return self.server(mqtt("edge", "js_domain: hub") + f"accounts {{ A {{ {users} }} }}\n" +
+		                   self.leafnodes(self.remote(hub, "A", "account: A"), listen=True))
 
 	def site(self, edge):
 		return self.server(mqtt("site") + jetstream("site") + self.leafnodes(self.remote(edge, "site")))
@@ -296,6 +299,43 @@ def refusal_of_another_domain_is_no_pubrec():
 			true(False, f"no reply while the hub is cut off, but got {d.read()}")
 
 
+class SlowRoute(Relay):
+	def forward(self, sink, data):
+		time.sleep(0.003)
+		sink.sendall(data)
+
+
+def refusal_of_another_domain_disconnects_nobody():
+	"""The site refuses each reused identifier before the hub's cluster has committed the message."""
+	with Network(False) as net:
+		routes = [net.enter_context(contextlib.closing(SlowRoute())) for _ in range(3)]
+		urls, hubs = ", ".join(f'"nats://127.0.0.1:{route.port}"' for route in routes), []
+		for n, route in enumerate(routes):
+			route.target = net.enter_context(reserved_port()).getsockname()[1]
+			hubs.append(net.server(mqtt(f"hub{n}") + jetstream("hub") + ACCOUNTS + listener() + f"""
+				cluster {{ name: hub, listen: "127.0.0.1:{route.target}", advertise: "127.0.0.1:{route.port}", routes: [{urls}] }}"""))
+		wait_until(lambda: all(page(s, "jsz").get("meta_cluster", {}).get("leader") for s in hubs), "a meta leader", 30, 0.05)
+		edge = net.edge(hubs[0])
+		leafs(edge, 1)
+		leaf = net.site(edge)
+		leafs(leaf, 1)
+		Device(leaf, "maker").link.close()
+		d = Device(edge, "meter", user="A")
+		centre = client(hubs[0], "A")
+
+		def is_led_by_another():
+			leader = call(centre, "STREAM.INFO.$MQTT_qos2in", {})["cluster"].get("leader")
+			if leader == "hub0":
+				ask(centre, "$JS.API.STREAM.LEADER.STEPDOWN.$MQTT_qos2in", {})
+			return leader in ("hub1", "hub2")
+		wait_until(is_led_by_another, "a leader behind a slow route", 30, 0.05)
+		for n in range(120):
+			d.publish("meter", str(n), 2, id=1)
+		equal(call(client(leaf), "STREAM.INFO.$MQTT_qos2in", {})["state"]["messages"], 1, "staged at the site")
+
+
+if LONG:
+	add("refusal_of_another_domain_disconnects_nobody", refusal_of_another_domain_disconnects_nobody, server=False, natsd_only=True)
 add("refusal_of_another_domain_is_no_pubrec", refusal_of_another_domain_is_no_pubrec, server=False, natsd_only=True)
 for way, uses_tls in ((Network.by_leaf, False), (Network.by_leaf, True), (Network.by_gateway, True), (Network.by_gateway, False))[:3 + LONG]:
 	add(way.__name__ + "_with_tls" * uses_tls, lambda w=way, s=uses_tls: outages(w, s), server=False, natsd_only=True)
