@@ -200,7 +200,7 @@ MUTANTS += [
     ("the journal's messages are not added to the index", "natsd-js/store/subject/stream_sums.c", "\t\tsum->count += found.count;\n", "", [MODEL]),
     ("what is stuck is not kept", "natsd-js/store/checkpoint/keep_file.c", "if (store->checkpoint->stuck_records != STUCK_RECORDS_COPIED)", "if (true)", [STUCK]),
     ("the journal forgets what is stuck", "natsd-js/store/checkpoint/checkpoint.c", "owes ? STUCK_RECORDS_HELD : STUCK_RECORDS_NONE", "STUCK_RECORDS_NONE", [STUCK]),
-    ("what is stuck holds up the journal", "natsd-js/store/checkpoint/checkpoint.c", "(c->erasing || journal_is_half_full(store))", "false", [STUCK]),
+    ("what is stuck holds up the journal", "natsd-js/store/checkpoint/checkpoint.c", "(c->erasing || c->has_tried_rescue || journal_is_half_full(store))", "false", [STUCK]),
     ("kept files go while they are needed", "natsd-js/store/commit/keep.c", "atomic_load(&x->kept_streams) == 0 &&\n\t    atomic_load(&x->stuck) == 0", "true", [STUCK]),
     ("kept files go before a job has written it", "natsd-js/store/recovery/recover.c",
      "\tkeep_count_in(s);\n\tstream_touch(s);", "\tstream_touch(s);", [STUCK]),
