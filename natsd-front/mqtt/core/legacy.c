@@ -57,13 +57,27 @@ stream_at(const struct mqtt_call *call, uint64_t index)
 }
 
 static void
-on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
+delete_old_session(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->code != MQTT_JS_WRONG_SEQUENCE && !succeeded(call, r))
+	if (!succeeded(call, r))
 		return;
 	mqtt_api(call->tenant, "STREAM.DELETE.", stream_at(call, call->tag), MQTT_NO_BODY,
 	    THEN(call, NULL, 0));
 	move_session(call, call->tag + 1);
+}
+
+/* A conflict says that the session was copied earlier, but not in which JetStream domain.  It is
+ * therefore looked up first; the old stream's name ends with the hash that the copy has. */
+static void
+on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	char prefix[MQTT_SESSIONS_PREFIX_MAX];
+
+	if (r->code == MQTT_JS_WRONG_SEQUENCE)
+		mqtt_get_last(call->tenant, MQTT_SESSIONS, mqtt_sessions_prefix(call->tenant, prefix),
+		    str_of(stream_at(call, call->tag) + strlen(MQTT_SESSIONS "_")), THEN(call, delete_old_session, call->tag));
+	else
+		delete_old_session(call, r);
 }
 
 /*

@@ -2,6 +2,7 @@
 """MQTT 3.1.1; the cases that are not marked natsd_only also pass on nats-server."""
 
 import base64
+import concurrent.futures
 import json
 import re
 import time
@@ -382,6 +383,23 @@ def legacy_formats(server):
 	equal(state(server, "rmsgs")["messages"], 2)
 	d.subscribe("a", 2).expect("a", "new", 1, True)
 	d.subscribe("b").expect("b", "x", 0, True)
+
+
+@test(config=config(rest='mappings { "$MQTT.sess.>": "elsewhere.>" }'), natsd_only=True)
+def legacy_session_stays_until_its_copy_is_found(server):
+	"""The copy reaches only a client, which stands in for another JetStream domain that already has the session."""
+	c, old = nats(server, "elsewhere.>"), "$MQTT_sess_ZCesaM56"
+	api(server, "STREAM.CREATE." + old, {"name": old})
+	ask(nats(server), old, {"id": "sub", "subs": {"live": 0}})
+	with concurrent.futures.ThreadPoolExecutor() as pool:
+		connecting = pool.submit(Device, server, "sub", clean=False)
+		c.pub(c.msg().reply, '{"error":{"code":400,"err_code":10071,"description":"wrong last sequence: 1"}}')
+		true(connecting.exception() is not None, "the device is refused")
+	true(old in api(server, "STREAM.NAMES")["streams"], "the old stream is kept")
+	reload(server, PLAIN)
+	ask(nats(server), "$MQTT.sess.ZCesaM56", {"id": "sub", "subs": {"live": 0}})
+	equal(Device(server, "sub", clean=False).present, 1)
+	wait_until(lambda: old not in api(server, "STREAM.NAMES")["streams"], "the old stream's deletion")
 
 
 @test(config=config("max_ack_pending: 10"), natsd_only=True)
