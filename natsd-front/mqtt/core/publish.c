@@ -257,6 +257,7 @@ retain(const struct passage *r)
 	struct mqtt_message m = r->m;
 
 	call.unparsed = m.payload.n > 0;
+	call.shared_subject = MQTT_RETAINED_PREFIX "x";
 	if ((m.flags & MQTT_RETAIN) != 0)
 		return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX, &m, &call));
 	if (m.payload.n > 0)
@@ -307,6 +308,7 @@ store(struct passage r)
 
 	r.stored = true;
 	call.seq = r.staged_seq;
+	call.shared_subject = MQTT_MESSAGES_PREFIX "x";
 	/* Sending the message twice is harmless in two cases: QoS 1 allows duplicates, and a QoS 2
 	 * message after PUBREL has a Nats-Msg-Id, by which the stream drops them. */
 	call.resendable = r.staged_seq != 0 || MQTT_QOS(r.m.flags) == 1;

@@ -7,6 +7,7 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
+#include "common/text/quote.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/env.h"
@@ -139,11 +140,32 @@ queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
 	add_reply(&b->inbox, id, text);
 }
 
+/*
+ * Whether the reply is a refusal that may come from another JetStream domain.  A refusal names no
+ * domain, so the call then waits for the acknowledgement of its own, or times out.
+ */
+static bool
+may_be_foreign_refusal(const struct mqtt_call *call, const struct msg *m, struct str text)
+{
+	return (call->shared_subject != NULL && m->source != MSG_FROM_JETSTREAM && str_starts(text, STR("{\"error\":")) &&
+	    call->tenant->broker->env->leaves_cluster(call->tenant, str_of(call->shared_subject)));
+}
+
+static void
+log_refusal(const struct mqtt_tenant *t, struct str text)
+{
+	char quoted[QUOTE_TEXT_MAX];
+	struct err e;
+
+	(void)err_set(&e, "A JetStream domain refused an MQTT message: %s", quote(text, quoted));
+	t->broker->env->log(t, NULL, LOG_LVL_WARN, true, e.text);
+}
+
 void
 mqtt_reply_arrived(void *tenant, const struct msg *m)
 {
 	struct mqtt_tenant *t = tenant;
-	struct str to = msg_to(m);
+	struct str to = msg_to(m), text = { m->body.p + m->hdr, m->body.n - m->hdr };
 	const char *dot = memrchr(to.p, '.', to.n);
 	const struct mqtt_call *call;
 	uint64_t id;
@@ -157,8 +179,10 @@ mqtt_reply_arrived(void *tenant, const struct msg *m)
 	if (call->take != NULL) {
 		if (call->take(call, m))
 			queue_reply(t->broker, id, STR(""));
-	} else if (m->hdr == 0 || m->body.n > m->hdr) { /* a status without a body is ignored */
-		queue_reply(t->broker, id, (struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
+	} else if (may_be_foreign_refusal(call, m, text)) {
+		log_refusal(t, text);
+	} else if (m->hdr == 0 || text.n > 0) { /* a status without a body is ignored */
+		queue_reply(t->broker, id, text);
 	}
 }
 

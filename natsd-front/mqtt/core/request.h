@@ -63,6 +63,8 @@ struct mqtt_call {
 	bool repeatable; /* the request is idempotent; mqtt_api() sets this */
 	/* a publish to $MQTT_msgs that may be sent again after a change of leader (resend.h) */
 	bool resendable;
+	/* For a publish that every JetStream domain stores: a subject of its stream.  Else NULL. */
+	const char *shared_subject;
 	bool delayed;	 /* on a server with links, the request is sent only after DELAY_MS */
 	bool brief;	 /* makes mqtt_wait() end within 50 ms, not after js_api_timeout */
 	bool background; /* a shutdown does not wait for the reply */

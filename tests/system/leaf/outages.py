@@ -334,6 +334,36 @@ def refusal_of_another_domain_disconnects_nobody():
 		equal(call(client(leaf), "STREAM.INFO.$MQTT_qos2in", {})["state"]["messages"], 1, "staged at the site")
 
 
+def limit_size(c, stream):
+	config = call(c, "STREAM.INFO." + stream, {})["config"]
+	call(c, "STREAM.UPDATE." + stream, config | {"max_msg_size": 1})
+
+
+def only_the_own_domain_refuses_a_message():
+	"""The site's streams refuse every message, and their replies overtake those of the hub."""
+	with Network(False) as net:
+		hub, edge = net.by_leaf()
+		leaf = net.site(edge)
+		Device(leaf, "maker").link.close()
+		d = Device(edge, "meter", user="A")
+		net.cables[0].forward = lambda sink, data: (time.sleep(0.02), sink.sendall(data))
+		for stream in ("$MQTT_msgs", "$MQTT_rmsgs"):
+			limit_size(client(leaf), stream)
+
+		def is_refused_at_site():
+			d.publish("meter", "reading", 1)
+			return "A JetStream domain refused an MQTT message" in edge.log()
+		wait_until(is_refused_at_site, "the site's refusal", 30, 0.01)
+		for qos in (1, 2):
+			d.publish("meter", f"retained {qos}", qos, retain=True)
+		Device(hub, "display", user="A").subscribe("meter").expect("meter", "retained 2", 0, True)
+		limit_size(client(hub, "A"), "$MQTT_msgs")
+		d.offer("meter", "refused", 1, id=1)
+		with contextlib.suppress(Closed, ConnectionError):
+			true(False, f"no reply to a message that the hub has refused, but got {d.read()}")
+
+
+add("only_the_own_domain_refuses_a_message", only_the_own_domain_refuses_a_message, server=False, natsd_only=True)
 if LONG:
 	add("refusal_of_another_domain_disconnects_nobody", refusal_of_another_domain_disconnects_nobody, server=False, natsd_only=True)
 add("refusal_of_another_domain_is_no_pubrec", refusal_of_another_domain_is_no_pubrec, server=False, natsd_only=True)
