@@ -83,7 +83,6 @@ deliver_now(struct mqtt_device *d, const struct mqtt_message *from, struct str h
 	return (0);
 }
 
-/* This runs inside a delivery, which still uses the match in the worker's cache. */
 static bool
 leaves_cluster(const struct mqtt_tenant *t, struct str subject)
 {
