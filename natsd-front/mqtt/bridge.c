@@ -83,23 +83,6 @@ deliver_now(struct mqtt_device *d, const struct mqtt_message *from, struct str h
 	return (0);
 }
 
-static bool
-leaves_cluster(const struct mqtt_tenant *t, struct str subject)
-{
-	struct trie_result r = { .subs = NULL };
-	bool leaves = false;
-
-	if (trie_match(t->account->trie, subject, &r) == 0) {
-		for (uint32_t i = 0; i < r.plain; i++) {
-			const struct sub *s = (const struct sub *)r.subs[i];
-
-			leaves |= sub_is_of_leaf(s) || s->source == INTEREST_ROUTED_LEAF || s->source == INTEREST_GATEWAY;
-		}
-	}
-	trie_result_free(&r);
-	return (leaves);
-}
-
 /* ---- the server ---- */
 
 static unsigned
@@ -185,7 +168,6 @@ const struct mqtt_env mqtt_bridge = {
 	.deliver = deliver_now,
 	.choose_shares = mqtt_choose_shares,
 	.list_queues = mqtt_list_queues,
-	.leaves_cluster = leaves_cluster,
 	.publish = mqtt_agent_publish,
 	.tally = mqtt_siblings_tally,
 	.is_home = mqtt_is_home,

@@ -127,8 +127,6 @@ struct mqtt_env {
 	 * choose_shares - adds a header for each matching shared subscription (share.h).
 	 * list_queues - appends the queue groups on `subject` that a message on the subject
 	 * `content` may reach, each followed by a space.
-	 * leaves_cluster - whether a message on `subject` has a subscriber across a leaf connection
-	 * or a gateway.  False without memory.
 	 * publish - publishes in the server's name.
 	 */
 	struct str (*map)(struct mqtt_tenant *, const struct mqtt_device *, struct str subject);
@@ -136,7 +134,6 @@ struct mqtt_env {
 	int (*deliver)(struct mqtt_device *, const struct mqtt_message *, struct str headers);
 	int (*choose_shares)(struct mqtt_tenant *, struct str subject, struct buf *headers);
 	int (*list_queues)(struct mqtt_tenant *, struct str subject, struct str content, struct buf *);
-	bool (*leaves_cluster)(const struct mqtt_tenant *, struct str subject);
 	enum mqtt_outcome (*publish)(struct mqtt_broker *, struct account *, struct msg *, bool may_wait);
 
 	/*

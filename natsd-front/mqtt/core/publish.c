@@ -250,13 +250,6 @@ is_retained(const struct mqtt_message *m)
 	return (((m->flags & MQTT_RETAIN) != 0) != (sparkplug_kind_of(m->subject) == SPARKPLUG_BIRTH));
 }
 
-/* Whether a client awaits a PUBACK or PUBCOMP for the message. */
-static bool
-is_acknowledged(const struct passage *r)
-{
-	return (r->device != NULL && ack_at(r->device, r->ack)->type != 0);
-}
-
 static int
 retain(const struct passage *r)
 {
@@ -264,7 +257,6 @@ retain(const struct passage *r)
 	struct mqtt_message m = r->m;
 
 	call.unparsed = m.payload.n > 0;
-	call.shared_subject = is_acknowledged(r) ? MQTT_RETAINED_PREFIX "x" : NULL;
 	if ((m.flags & MQTT_RETAIN) != 0)
 		return (mqtt_retain(r->tenant, MQTT_RETAINED_PREFIX, &m, &call));
 	if (m.payload.n > 0)
@@ -315,7 +307,6 @@ store(struct passage r)
 
 	r.stored = true;
 	call.seq = r.staged_seq;
-	call.shared_subject = is_acknowledged(&r) ? MQTT_MESSAGES_PREFIX "x" : NULL;
 	/* Sending the message twice is harmless in two cases: QoS 1 allows duplicates, and a QoS 2
 	 * message after PUBREL has a Nats-Msg-Id, by which the stream drops them. */
 	call.resendable = r.staged_seq != 0 || MQTT_QOS(r.m.flags) == 1;

@@ -7,7 +7,6 @@
 
 #include "common/base/num.h"
 #include "common/subject/subject.h"
-#include "common/text/quote.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/env.h"
@@ -144,9 +143,9 @@ void
 mqtt_reply_arrived(void *tenant, const struct msg *m)
 {
 	struct mqtt_tenant *t = tenant;
-	struct str to = msg_to(m), text = { m->body.p + m->hdr, m->body.n - m->hdr };
+	struct str to = msg_to(m);
 	const char *dot = memrchr(to.p, '.', to.n);
-	struct mqtt_call *call;
+	const struct mqtt_call *call;
 	uint64_t id;
 
 	if (dot == NULL ||
@@ -158,9 +157,8 @@ mqtt_reply_arrived(void *tenant, const struct msg *m)
 	if (call->take != NULL) {
 		if (call->take(call, m))
 			queue_reply(t->broker, id, STR(""));
-	} else if (m->hdr == 0 || text.n > 0) { /* a status without a body is ignored */
-		call->refused_here |= m->source == MSG_FROM_JETSTREAM && str_starts(text, STR("{\"error\":"));
-		queue_reply(t->broker, id, text);
+	} else if (m->hdr == 0 || m->body.n > m->hdr) { /* a status without a body is ignored */
+		queue_reply(t->broker, id, (struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
 	}
 }
 
@@ -204,30 +202,6 @@ is_foreign_ack(struct mqtt_tenant *t, struct str text)
 		domain = str_cut(&text, '"');
 	}
 	return (!str_eq(domain, mqtt_acks_domain(t)) && mqtt_domain_is_certain(t));
-}
-
-/*
- * Whether a refusal may come from another JetStream domain; a refusal names none.  The call then
- * waits for the acknowledgement of its own domain, provided that it can be told from the others.
- */
-static bool
-may_be_foreign_refusal(const struct mqtt_call *call)
-{
-	struct mqtt_tenant *t = call->tenant;
-
-	return (call->shared_subject != NULL && !call->refused_here && mono_before(t->broker->now, call->deadline) &&
-	    mqtt_acks_domain(t).n > 0 && mqtt_domain_is_certain(t) &&
-	    t->broker->env->leaves_cluster(t, str_of(call->shared_subject)));
-}
-
-static void
-log_refusal(const struct mqtt_tenant *t, const char *error)
-{
-	char quoted[QUOTE_TEXT_MAX];
-	struct err e;
-
-	(void)err_set(&e, "A JetStream domain refused an MQTT message: %s", quote(str_of(error), quoted));
-	t->broker->env->log(t, NULL, LOG_LVL_WARN, true, e.text);
 }
 
 /* Notes from a STREAM.INFO reply which JetStream domain holds the MQTT streams. */
@@ -283,10 +257,6 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 	r = parse_reply(call, text, &why);
 	if (r.code == MQTT_JS_NO_LEADER && (call->kept != NULL || call->sent.record != NULL))
 		return;
-	if (r.error != NULL && may_be_foreign_refusal(call)) {
-		log_refusal(call->tenant, r.error);
-		return;
-	}
 	if (call->resendable && !mqtt_resend_accept_reply(mqtt_call_device(call), &call->sent, r.error == NULL))
 		return;
 	id_table_remove(&b->calls, id);

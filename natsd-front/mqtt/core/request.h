@@ -63,9 +63,6 @@ struct mqtt_call {
 	bool repeatable; /* the request is idempotent; mqtt_api() sets this */
 	/* a publish to $MQTT_msgs that may be sent again after a change of leader (resend.h) */
 	bool resendable;
-	/* A subject of the stream, if every JetStream domain stores the message and a refusal would
-	 * disconnect its publisher.  Else NULL. */
-	const char *shared_subject;
 	bool delayed;	 /* on a server with links, the request is sent only after DELAY_MS */
 	bool brief;	 /* makes mqtt_wait() end within 50 ms, not after js_api_timeout */
 	bool background; /* a shutdown does not wait for the reply */
@@ -74,7 +71,6 @@ struct mqtt_call {
 
 	struct mqtt_tenant *tenant;
 	uint64_t id;
-	bool refused_here; /* this server's natsd-js has replied with an error */
 	struct mono deadline, retry_at;
 	struct mqtt_overwrite overwrite;
 	uint8_t *kept; /* a copy of the request, if it may be sent again */

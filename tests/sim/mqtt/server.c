@@ -174,13 +174,6 @@ list_queues(struct mqtt_tenant *t, struct str subject, struct str content, struc
 	return (0);
 }
 
-static bool
-leaves_cluster(const struct mqtt_tenant *t, struct str subject)
-{
-	(void)t, (void)subject;
-	return (false);
-}
-
 static enum mqtt_outcome
 publish(struct mqtt_broker *b, struct account *account, struct msg *from, bool may_wait)
 {
@@ -291,7 +284,7 @@ static const struct mqtt_env env = { .link = link_of, .write = put, .accept = ac
 	.permits = permits, .admits = admits, .may_respond = may_respond, .denies = denies, .standing = standing,
 	.subscribe = subscribe, .listen = listen_to, .unsubscribe = unsubscribe, .map = map,
 	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares,
-	.list_queues = list_queues, .leaves_cluster = leaves_cluster, .publish = publish,
+	.list_queues = list_queues, .publish = publish,
 	.tally = tally, .is_home = is_home, .retaining = retaining, .earlier_retained_are_sent = earlier_retained_are_sent,
 	.lock_contests = lock_contests, .unlock_contests = unlock_contests,
 	.servers = servers, .random = fill_random, .count = count, .log = log_line, .evicted = evicted };

@@ -10,7 +10,6 @@ leaf connection.  The site is a leaf node with a restricted user.  NATSD_LONG=1 
 import contextlib
 import random
 import select
-import threading
 import time
 
 from harness import LONG, SEED, Closed, add, before, equal, main, seconds, true, wait_until
@@ -335,66 +334,6 @@ def refusal_of_another_domain_disconnects_nobody():
 		equal(call(client(leaf), "STREAM.INFO.$MQTT_qos2in", {})["state"]["messages"], 1, "staged at the site")
 
 
-def limit_size(c, stream):
-	config = call(c, "STREAM.INFO." + stream, {})["config"]
-	call(c, "STREAM.UPDATE." + stream, config | {"max_msg_size": 1})
-
-
-def only_the_own_domain_refuses_a_message():
-	"""The site's streams refuse every message, and their replies overtake those of the hub."""
-	with Network(False) as net:
-		hub, edge = net.by_leaf()
-		leaf = net.site(edge)
-		Device(leaf, "maker").link.close()
-		d = Device(edge, "meter", user="A")
-		net.cables[0].forward = lambda sink, data: (time.sleep(0.02), sink.sendall(data))
-		for stream in ("$MQTT_msgs", "$MQTT_rmsgs"):
-			limit_size(client(leaf), stream)
-
-		def is_refused_at_site():
-			d.publish("meter", "reading", 1)
-			return "A JetStream domain refused an MQTT message" in edge.log()
-		wait_until(is_refused_at_site, "the site's refusal", 30, 0.01)
-		for qos in (1, 2):
-			d.publish("meter", f"retained {qos}", qos, retain=True)
-		Device(hub, "display", user="A").subscribe("meter").expect("meter", "retained 2", 0, True)
-		limit_size(client(hub, "A"), "$MQTT_rmsgs")
-		d.publish("meter", "refused at QoS 0", 0, retain=True)
-		d.publish("meter", "reading", 1)
-		true("timeout" not in edge.log(), "nobody waits after the refusal of a QoS 0 message")
-		is_refused(hub, d)
-
-
-def is_refused(hub, d):
-	limit_size(client(hub, "A"), "$MQTT_msgs")
-	d.offer("meter", "refused", 1, id=1)
-	with contextlib.suppress(Closed, ConnectionError):
-		true(False, f"no reply to a message that the hub has refused, but got {d.read()}")
-
-
-def refusal_counts_if_a_mapping_hides_the_domain():
-	"""The edge cannot tell the site's acknowledgement from the hub's, and gets it later."""
-	with Network(False) as net:
-		hub = net.server(mqtt("hub") + jetstream("hub") + ACCOUNTS + listener())
-		edge = net.server(mqtt("edge") + """accounts { A { mappings { "$JS.API.>": "$JS.hub.API.>" }
-			users: [{user: A, password: p}, {user: site, password: p}] } }\n""" + net.leafnodes(net.remote(hub, "A", "account: A"), listen=True))
-		leaf = net.site(edge)
-		leafs(edge, 2)
-		Device(leaf, "display", clean=False).subscribe("meter", 1).leave()
-		d = Device(edge, "meter", user="A")
-
-		def is_stored_at_site():
-			d.publish("meter", "reading", 1)
-			return call(client(leaf), "STREAM.INFO.$MQTT_msgs", {})["state"]["messages"] > 0
-		wait_until(is_stored_at_site, "the site's link", 30, 0.01)
-		held = threading.Event()
-		net.cables[1].forward = lambda sink, data: (b'"domain":"site"' in data and held.wait(1), sink.sendall(data))
-		is_refused(hub, d)
-		held.set()
-
-
-add("refusal_counts_if_a_mapping_hides_the_domain", refusal_counts_if_a_mapping_hides_the_domain, server=False, natsd_only=True)
-add("only_the_own_domain_refuses_a_message", only_the_own_domain_refuses_a_message, server=False, natsd_only=True)
 if LONG:
 	add("refusal_of_another_domain_disconnects_nobody", refusal_of_another_domain_disconnects_nobody, server=False, natsd_only=True)
 add("refusal_of_another_domain_is_no_pubrec", refusal_of_another_domain_is_no_pubrec, server=False, natsd_only=True)
