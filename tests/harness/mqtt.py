@@ -2,6 +2,8 @@
 
 import base64
 import collections
+import hashlib
+import json
 import re
 
 from harness import becomes, equal
@@ -257,6 +259,16 @@ def nats(server, subject=None, **login):
 def api(server, operation, body=b""):
 	with JetStream(server) as js:
 		return js.ask(operation, body)
+
+
+def store_legacy_sessions(server, names):
+	"""Gives each session a stream of its own, as old releases of nats-server did, and a subscription to its name."""
+	digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	with JetStream(server) as js:
+		for name in names:
+			stream = "$MQTT_sess_" + "".join(digits[b % 62] for b in hashlib.sha256(name.encode()).digest()[:8])
+			js.checked(js.ask("STREAM.CREATE." + stream, {"name": stream}))
+			js.store(stream, body=json.dumps({"id": name, "subs": {name: 0}}))
 
 
 def state(server, stream):

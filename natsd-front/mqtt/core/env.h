@@ -60,7 +60,6 @@ enum mqtt_tally {
 	 * or failed loads of its stored sessions; unless they are 0, a session may be missing from
 	 * memory (doubt.h). */
 	MQTT_TALLY_TENANTS = 1,
-	MQTT_TALLY_LEGACY, /* not 0: there may be sessions in nats-server's old format */
 };
 
 struct mqtt_version { /* orders the retained messages of a topic */
@@ -202,12 +201,6 @@ static inline int64_t
 mqtt_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
 {
 	return (t->broker->env->tally(t, key, delta));
-}
-
-static inline bool
-mqtt_has_legacy_sessions(const struct mqtt_tenant *t)
-{
-	return (mqtt_tally(t, MQTT_TALLY_LEGACY, 0) > 0);
 }
 
 static inline void

@@ -73,7 +73,7 @@ on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	char prefix[MQTT_SESSIONS_PREFIX_MAX];
 
-	if (r->code == MQTT_JS_WRONG_SEQUENCE)
+	if (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE)
 		mqtt_get_last(call->tenant, MQTT_SESSIONS, mqtt_sessions_prefix(call->tenant, prefix),
 		    str_of(stream_at(call, call->tag) + strlen(MQTT_SESSIONS "_")), THEN(call, delete_old_session, call->tag));
 	else
@@ -111,8 +111,6 @@ move_session(const struct mqtt_call *call, uint64_t index)
 	if (stream != NULL)
 		mqtt_get_last(call->tenant, stream, STR(""), str_of(stream),
 		    THEN(call, on_session_loaded, index));
-	else
-		(void)mqtt_tally(call->tenant, MQTT_TALLY_LEGACY, INT32_MIN);
 }
 
 static void

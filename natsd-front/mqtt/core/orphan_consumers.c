@@ -98,7 +98,7 @@ on_record(const struct mqtt_call *call, const struct mqtt_reply *r)
 		return;
 	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
 		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", seq + 1, THEN(&next, on_record, seq + 1));
-	else if (r->code == MQTT_JS_NO_MESSAGE && !mqtt_has_legacy_sessions(call->tenant))
+	else if (r->code == MQTT_JS_NO_MESSAGE && !call->tenant->needs_setup)
 		delete_from(call, 0);
 	else
 		give_up(call);

@@ -190,6 +190,8 @@ step_failed(struct mqtt_session *s)
 	s->failed = s->save_conflicted = s->loaded = s->dirty = false;
 	s->seq = s->peer_seq = 0;
 	s->tenant->has_streams = false; /* check the streams again: one may have been deleted */
+	if (s->tenant->converter == s)
+		s->tenant->converter = NULL;
 	return (MQTT_SETTLED);
 }
 
@@ -425,10 +427,34 @@ step_load(struct mqtt_session *s)
 }
 
 static enum mqtt_state
+step_setup_completed(struct mqtt_session *s)
+{
+	s->tenant->converter = NULL;
+	s->tenant->needs_setup = false;
+	return (step_load(s));
+}
+
+static enum mqtt_state
+step_complete_setup(struct mqtt_session *s)
+{
+	mqtt_streams_complete(s);
+	return (MQTT_COMPLETING_SETUP);
+}
+
+/* Converts the account's legacy sessions, or waits while another session of this worker does. */
+static enum mqtt_state
 step_convert(struct mqtt_session *s)
 {
-	if (mqtt_has_legacy_sessions(s->tenant))
-		mqtt_legacy_move_sessions(s);
+	struct mqtt_tenant *t = s->tenant;
+
+	if (!t->needs_setup)
+		return (step_load(s));
+	if (t->converter != NULL) {
+		mqtt_wait(t, &(struct mqtt_call){ .session = s, .brief = true });
+		return (MQTT_SETTING_UP);
+	}
+	t->converter = s;
+	mqtt_legacy_move_sessions(s);
 	return (MQTT_CONVERTING);
 }
 
@@ -524,7 +550,9 @@ next_step(const struct mqtt_session *s)
 	case MQTT_SETTING_UP:
 		return (step_convert);
 	case MQTT_CONVERTING:
-		return (step_load);
+		return (step_complete_setup);
+	case MQTT_COMPLETING_SETUP:
+		return (step_setup_completed);
 	case MQTT_LOADING:
 		return (step_open);
 	case MQTT_OPENING:

@@ -148,6 +148,9 @@ struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	size_t fetches;		/* fetch.c: sessions that are fetching retained messages */
 	uint64_t sweeps;	/* scans of the stored sessions that have begun (sweep.c) */
 	struct mono orphans_at; /* when to search for unused consumers again; 0: now */
+	/* the session that converts legacy sessions and completes the setup; NULL: none (setup.h) */
+	const struct mqtt_session *converter;
+	bool needs_setup; /* an MQTT stream was missing, and the setup has not been completed since */
 	bool has_streams, swept;
 	/* stored sessions may be missing from memory until this worker has scanned them all
 	 * (doubt.h) */
@@ -335,8 +338,9 @@ struct mqtt_ledger MEMBERS(
 enum mqtt_state {
 	MQTT_SETTLED, /* idle; open requests, if any, need no further step */
 
-	MQTT_SETTING_UP, /* this and the next five are the steps of a CONNECT */
+	MQTT_SETTING_UP, /* this and the next six are the steps of a CONNECT */
 	MQTT_CONVERTING,
+	MQTT_COMPLETING_SETUP,
 	MQTT_LOADING,
 	MQTT_OPENING,
 	MQTT_RELOADING_LEDGER,

@@ -27,6 +27,7 @@ from harness.mqtt import (
 	receive,
 	send_all,
 	state,
+	store_legacy_sessions,
 	u16,
 	wait_empty,
 )
@@ -408,6 +409,20 @@ def subscriber_moves_after_a_crash():
 		d.link.until_eof()
 		receive(Device(b, "d", clean=False), 100, got, unreleased, to_the_end=True)
 		equal(sorted(got), list(range(100)))
+
+
+@test(server=False, natsd_only=True)
+def legacy_sessions_resume_on_every_server():
+	names = [f"d{n}" for n in range(30)]
+	with cluster(None, None, None) as servers:
+		store_legacy_sessions(servers[0], names)
+		devices = [Device(servers[0], names[0], clean=False, code=None)]
+		wait_until(lambda: "$MQTT_sess" in api(servers[0], "STREAM.NAMES")["streams"], "the new stream", every=0.002)
+		devices += [Device(servers[n % 3], name, clean=False, code=None) for n, name in enumerate(names[1:])]
+		equal([d.take(CONNACK).rest for d in devices], [b"\1\0"] * len(names))
+		for name, d in zip(names, devices):
+			d.publish(name)
+			d.expect(name)
 
 
 @test(server=False, natsd_only=True)

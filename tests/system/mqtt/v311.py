@@ -26,6 +26,7 @@ from harness.mqtt import (
 	nats,
 	packet,
 	state,
+	store_legacy_sessions,
 	stored,
 	string,
 	varint,
@@ -400,6 +401,19 @@ def legacy_session_stays_until_its_copy_is_found(server):
 	ask(nats(server), "$MQTT.sess.ZCesaM56", {"id": "sub", "subs": {"live": 0}})
 	equal(Device(server, "sub", clean=False).present, 1)
 	wait_until(lambda: old not in api(server, "STREAM.NAMES")["streams"], "the old stream's deletion")
+
+
+@test(config=config(rest='mappings { "$MQTT.sess.>": "elsewhere.>" }'), natsd_only=True)
+def legacy_sessions_are_converted_after_a_crash(server):
+	"""The first copy reaches only a client, so the server is killed in the middle of the conversion."""
+	c = nats(server, "elsewhere.>")
+	store_legacy_sessions(server, ["a", "b"])
+	_waiting = Device(server, "a", clean=False, code=None)
+	c.msg()
+	server.kill()
+	server.configure(PLAIN)
+	server.start()
+	equal([Device(server, name, clean=False).present for name in "ba"], [1, 1])
 
 
 @test(config=config("max_ack_pending: 10"), natsd_only=True)
