@@ -2,18 +2,22 @@
 
 #include "natsd-front/mqtt/core/legacy.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 
 #include "common/subject/subject.h"
+#include "common/text/quote.h"
 #include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
+#define OLD_SESSION MQTT_SESSIONS "_" /* followed by the hash of the client ID */
 #define IF_ABSENT STR("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:0\r\n\r\n")
 
 /* A call with the session and context of `call`, and a new callback and tag. */
 #define THEN(call, callback, number) (&(struct mqtt_call){ .done = (callback), \
-	.session = (call)->session, .context = (call)->context, .tag = (number) })
+	.session = (call)->session, .context = (call)->context, .tag = (number), \
+	.background = (call)->session == NULL })
 
 static void move_session(const struct mqtt_call *, uint64_t index);
 static void list_streams(const struct mqtt_call *, uint64_t offset);
@@ -34,18 +38,17 @@ lacks_memory(struct mqtt_session *s)
 }
 
 /* Copies a stored message out of a legacy MQTT stream: takes its payload from JetStream's reply
- * `r`, and publishes that to the subject in `to`. */
-static void
-copy(const struct mqtt_reply *r, struct mqtt_request to, const struct mqtt_call *call)
+ * `r`, and publishes that to the subject in `to`.  False: no memory. */
+static bool
+copy(struct mqtt_tenant *t, const struct mqtt_reply *r, struct mqtt_request to, const struct mqtt_call *call)
 {
 	struct mqtt_stored m;
 
-	if (mqtt_stored_of(call->session->tenant, r->json, &m) != 0) {
-		lacks_memory(call->session);
-		return;
-	}
+	if (mqtt_stored_of(t, r->json, &m) != 0)
+		return (false);
 	to.payload = m.payload;
-	mqtt_send(call->session->tenant, &to, call);
+	mqtt_send(t, &to, call);
+	return (true);
 }
 
 /* ---- converting old sessions: call->context lists their streams, call->tag is an index ---- */
@@ -56,11 +59,28 @@ stream_at(const struct mqtt_call *call, uint64_t index)
 	return (index < call->context->indexes->count ? call->context->indexes->at[index].name.p : NULL);
 }
 
+/* Fails the session that waits for the stream; without one, logs the reason and takes the next stream. */
+static void
+leave_unconverted(const struct mqtt_call *call, const char *why)
+{
+	char what[2 * MQTT_NAME_MAX], reason[QUOTE_TEXT_MAX];
+
+	(void)snprintf(what, sizeof(what), "converting the legacy stream %s", stream_at(call, call->tag));
+	if (call->session != NULL)
+		mqtt_session_fail(call->session, what, why);
+	else
+		mqtt_log(call->tenant, NULL, LOG_LVL_WARN, "MQTT sessions of account \"%s\": %s: %s",
+		    call->tenant->name, what, quote(str_of(why), reason));
+	move_session(call, call->tag + 1);
+}
+
 static void
 delete_old_session(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (!succeeded(call, r))
+	if (r->error != NULL) {
+		leave_unconverted(call, r->error);
 		return;
+	}
 	mqtt_api(call->tenant, "STREAM.DELETE.", stream_at(call, call->tag), MQTT_NO_BODY,
 	    THEN(call, NULL, 0));
 	move_session(call, call->tag + 1);
@@ -73,9 +93,9 @@ on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	char prefix[MQTT_SESSIONS_PREFIX_MAX];
 
-	if (r->code == MQTT_JS_WRONG_SEQUENCE || r->code == MQTT_JS_SEQUENCE_IN_USE)
+	if (mqtt_is_conflict(r))
 		mqtt_get_last(call->tenant, MQTT_SESSIONS, mqtt_sessions_prefix(call->tenant, prefix),
-		    str_of(stream_at(call, call->tag) + strlen(MQTT_SESSIONS "_")), THEN(call, delete_old_session, call->tag));
+		    str_of(stream_at(call, call->tag) + strlen(OLD_SESSION)), THEN(call, delete_old_session, call->tag));
 	else
 		delete_old_session(call, r);
 }
@@ -93,13 +113,14 @@ on_session_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 	struct json_value record = mqtt_stored_json(call->tenant, r->json, &seq);
 	struct str id = mqtt_json_text(call->tenant, record, "id");
 
-	if (id.n > 0)
-		copy(r, (struct mqtt_request){ .prefix = mqtt_sessions_prefix(call->tenant, prefix),
-		    .subject = name_hash(id, hash), .headers = IF_ABSENT },
-		    THEN(call, on_session_copied, call->tag));
-	else if (call->tenant->broker->scratch.failed)
-		lacks_memory(call->session);
-	else if (r->code == MQTT_JS_NO_MESSAGE || r->code == MQTT_JS_NO_STREAM || succeeded(call, r))
+	if (id.n > 0 && copy(call->tenant, r, (struct mqtt_request){ .prefix = mqtt_sessions_prefix(call->tenant, prefix),
+	    .subject = name_hash(id, hash), .headers = IF_ABSENT }, THEN(call, on_session_copied, call->tag)))
+		return;
+	if (id.n > 0 || call->tenant->broker->scratch.failed)
+		leave_unconverted(call, "out of memory");
+	else if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE && r->code != MQTT_JS_NO_STREAM)
+		leave_unconverted(call, r->error);
+	else
 		move_session(call, call->tag + 1);
 }
 
@@ -108,9 +129,25 @@ move_session(const struct mqtt_call *call, uint64_t index)
 {
 	const char *stream = stream_at(call, index);
 
-	if (stream != NULL)
+	if (stream != NULL && (call->session != NULL || !call->tenant->broker->stopping))
 		mqtt_get_last(call->tenant, stream, STR(""), str_of(stream),
 		    THEN(call, on_session_loaded, index));
+}
+
+void
+mqtt_legacy_move_session(struct mqtt_session *s)
+{
+	const size_t size = sizeof(OLD_SESSION) + NAME_HASH_CHARS;
+	struct mqtt_context *c = mqtt_context_new(MQTT_NO_BODY);
+	char *name = c == NULL ? NULL : arena_get(&c->memory, size);
+
+	if (name != NULL)
+		(void)snprintf(name, size, OLD_SESSION "%s", s->hash);
+	if (name == NULL || pick_index_set(c->indexes, str_of(name), c->json, &c->memory) != 0)
+		lacks_memory(s);
+	else
+		move_session(&(struct mqtt_call){ .tenant = s->tenant, .session = s, .context = c }, 0);
+	mqtt_context_release(c);
 }
 
 static void
@@ -123,14 +160,14 @@ on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 	for (size_t at = 0; pick_next(names, &at, &value); count++) {
 		struct str name = pick_text(value, &c->memory);
 
-		if (str_starts(name, STR(MQTT_SESSIONS "_")) && subject_is_plain(name))
+		if (str_starts(name, STR(OLD_SESSION)) && subject_is_plain(name))
 			c->memory.failed |= pick_index_set(c->indexes, name, c->json, &c->memory) != 0;
 	}
-	if (c->memory.failed)
-		lacks_memory(call->session);
+	if (r->error != NULL || c->memory.failed)
+		call->tenant->legacy_due = true;
 	else if (count > 0 && call->tag + count < mqtt_json_number(r->json, "total"))
 		list_streams(call, call->tag + count);
-	else if (succeeded(call, r))
+	else
 		move_session(call, 0);
 }
 
@@ -142,15 +179,20 @@ list_streams(const struct mqtt_call *call, uint64_t offset)
 }
 
 void
-mqtt_legacy_move_sessions(struct mqtt_session *s)
+mqtt_legacy_move_sessions(struct mqtt_tenant *t)
 {
-	const struct mqtt_call first = { .tenant = s->tenant, .session = s, .context = mqtt_context_new(MQTT_NO_BODY) };
+	const struct mqtt_call first = { .tenant = t, .context = mqtt_context_new(MQTT_NO_BODY) };
 
-	if (first.context == NULL)
-		lacks_memory(s);
-	else
+	t->legacy_due = first.context == NULL;
+	if (first.context != NULL)
 		list_streams(&first, 0);
 	mqtt_context_release(first.context);
+}
+
+bool
+mqtt_legacy_is_session(struct str stream)
+{
+	return (str_starts(stream, STR(OLD_SESSION)) && stream.n == strlen(OLD_SESSION) + NAME_HASH_CHARS);
 }
 
 /* ---- converting retained messages: call->context is the stream's config, tag a sequence ---- */
@@ -183,11 +225,11 @@ on_retained_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 		update_stream(STR("{\"max_msgs_per_subject\":1}"), THEN(call, NULL, 0));
 	else if (seq <= call->tag)
 		(void)succeeded(call, r);
-	else if (mqtt_topic_fault(subject, true) == NULL && subject_valid(subject))
-		copy(r, (struct mqtt_request){ .prefix = STR(MQTT_RETAINED_PREFIX), .subject = subject },
-		    THEN(call, move_retained, seq));
-	else
+	else if (mqtt_topic_fault(subject, true) != NULL || !subject_valid(subject))
 		move_retained(THEN(call, NULL, seq), r);
+	else if (!copy(call->tenant, r, (struct mqtt_request){ .prefix = STR(MQTT_RETAINED_PREFIX), .subject = subject },
+	    THEN(call, move_retained, seq)))
+		lacks_memory(call->session);
 }
 
 /* One step in converting retained messages from nats-server's old format: deletes the old message

@@ -8,6 +8,7 @@
 #include "common/subject/subject.h"
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/legacy.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
@@ -27,6 +28,7 @@ struct suspect {
 
 static void delete_from(const struct mqtt_call *, uint64_t index);
 static void list_from(const struct mqtt_call *, uint64_t offset);
+static void list_streams(const struct mqtt_call *, uint64_t offset);
 
 static void
 give_up(const struct mqtt_call *call)
@@ -98,17 +100,45 @@ on_record(const struct mqtt_call *call, const struct mqtt_reply *r)
 		return;
 	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
 		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", seq + 1, THEN(&next, on_record, seq + 1));
-	else if (r->code == MQTT_JS_NO_MESSAGE && !call->tenant->needs_setup)
+	else if (r->code == MQTT_JS_NO_MESSAGE)
 		delete_from(call, 0);
 	else
 		give_up(call);
+}
+
+/* A legacy session uses consumers too, but is not in $MQTT_sess.  If there is one, this search ends
+ * and has them converted for the next. */
+static void
+on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct json_value names = pick(r->json, "streams"), value;
+	uint64_t next = call->tag;
+	bool has_legacy = false;
+
+	for (size_t at = 0; pick_next(names, &at, &value); next++)
+		has_legacy |= mqtt_legacy_is_session(pick_text(value, &call->tenant->broker->scratch));
+	if (r->error != NULL || call->tenant->broker->scratch.failed)
+		give_up(call);
+	else if (has_legacy)
+		mqtt_legacy_move_sessions(call->tenant);
+	else if (next > call->tag && next < mqtt_json_number(r->json, "total"))
+		list_streams(call, next);
+	else
+		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", 1, THEN(call, on_record, 1));
+}
+
+static void
+list_streams(const struct mqtt_call *call, uint64_t offset)
+{
+	mqtt_api(call->tenant, "STREAM.NAMES", "", mqtt_object_of(call->tenant, "offset", offset),
+	    THEN(call, on_streams_listed, offset));
 }
 
 static void
 on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	(void)r;
-	mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", 1, THEN(call, on_record, 1));
+	list_streams(call, 0);
 }
 
 /* ---- listing the consumers ---- */

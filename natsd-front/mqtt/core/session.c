@@ -190,8 +190,6 @@ step_failed(struct mqtt_session *s)
 	s->failed = s->save_conflicted = s->loaded = s->dirty = false;
 	s->seq = s->peer_seq = 0;
 	s->tenant->has_streams = false; /* check the streams again: one may have been deleted */
-	if (s->tenant->converter == s)
-		s->tenant->converter = NULL;
 	return (MQTT_SETTLED);
 }
 
@@ -350,6 +348,8 @@ step_reload_ledger(struct mqtt_session *s)
 static enum mqtt_state
 step_opened(struct mqtt_session *s)
 {
+	if (s->tenant->legacy_due)
+		mqtt_legacy_move_sessions(s->tenant);
 	mqtt_ledger_claim(s);
 	if (mqtt_settle_will(s))
 		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
@@ -416,6 +416,21 @@ step_open(struct mqtt_session *s)
 	return (MQTT_OPENING);
 }
 
+/* Also needed if no legacy stream was found: another worker or server may just have converted it. */
+static enum mqtt_state
+step_load_again(struct mqtt_session *s)
+{
+	mqtt_record_load(s);
+	return (MQTT_LOADING_AGAIN);
+}
+
+static enum mqtt_state
+step_convert(struct mqtt_session *s)
+{
+	mqtt_legacy_move_session(s);
+	return (MQTT_CONVERTING);
+}
+
 static enum mqtt_state
 step_load(struct mqtt_session *s)
 {
@@ -424,38 +439,6 @@ step_load(struct mqtt_session *s)
 	s->tenant->has_streams = s->tenant->sweep_due = true;
 	mqtt_record_load(s);
 	return (MQTT_LOADING);
-}
-
-static enum mqtt_state
-step_setup_completed(struct mqtt_session *s)
-{
-	s->tenant->converter = NULL;
-	s->tenant->needs_setup = false;
-	return (step_load(s));
-}
-
-static enum mqtt_state
-step_complete_setup(struct mqtt_session *s)
-{
-	mqtt_streams_complete(s);
-	return (MQTT_COMPLETING_SETUP);
-}
-
-/* Converts the account's legacy sessions, or waits while another session of this worker does. */
-static enum mqtt_state
-step_convert(struct mqtt_session *s)
-{
-	struct mqtt_tenant *t = s->tenant;
-
-	if (!t->needs_setup)
-		return (step_load(s));
-	if (t->converter != NULL) {
-		mqtt_wait(t, &(struct mqtt_call){ .session = s, .brief = true });
-		return (MQTT_SETTING_UP);
-	}
-	t->converter = s;
-	mqtt_legacy_move_sessions(s);
-	return (MQTT_CONVERTING);
 }
 
 static enum mqtt_state
@@ -548,12 +531,12 @@ next_step(const struct mqtt_session *s)
 	case MQTT_SETTLED:
 		break;
 	case MQTT_SETTING_UP:
-		return (step_convert);
-	case MQTT_CONVERTING:
-		return (step_complete_setup);
-	case MQTT_COMPLETING_SETUP:
-		return (step_setup_completed);
+		return (step_load);
 	case MQTT_LOADING:
+		return (s->seq == 0 && s->device != NULL && !s->device->clean_start ? step_convert : step_open);
+	case MQTT_CONVERTING:
+		return (step_load_again);
+	case MQTT_LOADING_AGAIN:
 		return (step_open);
 	case MQTT_OPENING:
 		return (s->save_conflicted ? step_load : step_opened);

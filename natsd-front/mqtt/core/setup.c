@@ -19,10 +19,9 @@ static const struct stream {
 	{ MQTT_SESSIONS, "sessions", NULL, false, false },
 	{ MQTT_MESSAGES, "messages", MQTT_MESSAGES_PREFIX, true, false },
 	{ MQTT_STAGED, "QoS2 incoming messages", MQTT_STAGED_PREFIX, false, true },
-	{ MQTT_RETAINED, "retained messages", MQTT_RETAINED_PREFIX, false, false },
 	{ MQTT_RELEASES, "QoS2 outgoing PUBREL", "$MQTT.out.", true, false },
+	{ MQTT_RETAINED, "retained messages", MQTT_RETAINED_PREFIX, false, false },
 };
-#define LAST_STREAM (sizeof(streams) / sizeof(streams[0]) - 1)
 
 static void
 on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
@@ -59,6 +58,7 @@ create(const struct mqtt_call *call)
 	char prefix[MQTT_SESSIONS_PREFIX_MAX];
 	struct json_out *j = mqtt_object_begin(call->tenant);
 
+	call->tenant->legacy_due |= s->prefix == NULL;
 	json_kstr(j, "name", str_of(s->name));
 	json_key(j, "subjects");
 	json_array_begin(j);
@@ -94,15 +94,12 @@ review(const struct mqtt_call *call, struct json_value config)
 static void
 on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->code == MQTT_JS_NO_STREAM) {
-		call->tenant->needs_setup = true;
-		if (call->tag != LAST_STREAM)
-			create(call);
-	} else if (r->error != NULL) {
+	if (r->code == MQTT_JS_NO_STREAM)
+		create(call);
+	else if (r->error != NULL)
 		mqtt_session_fail(call->session, streams[call->tag].name, r->error);
-	} else {
+	else
 		review(call, pick(r->json, "config"));
-	}
 }
 
 void
@@ -111,13 +108,7 @@ mqtt_streams_ensure(struct mqtt_session *s)
 	/* Have JetStream asked again which domain holds the MQTT streams; that may have changed. */
 	if (s->tenant->domain_state == MQTT_DOMAIN_KNOWN)
 		s->tenant->domain_state = MQTT_DOMAIN_ASSUMED;
-	for (size_t i = 0; i <= LAST_STREAM; i++)
+	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)
 		mqtt_api(s->tenant, "STREAM.INFO.", streams[i].name, MQTT_NO_BODY,
 		    &(struct mqtt_call){ .done = on_info, .session = s, .tag = i });
-}
-
-void
-mqtt_streams_complete(struct mqtt_session *s)
-{
-	create(&(struct mqtt_call){ .tenant = s->tenant, .session = s, .tag = LAST_STREAM });
 }

@@ -148,10 +148,8 @@ struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	size_t fetches;		/* fetch.c: sessions that are fetching retained messages */
 	uint64_t sweeps;	/* scans of the stored sessions that have begun (sweep.c) */
 	struct mono orphans_at; /* when to search for unused consumers again; 0: now */
-	/* the session that converts legacy sessions and completes the setup; NULL: none (setup.h) */
-	const struct mqtt_session *converter;
-	bool needs_setup; /* an MQTT stream was missing, and the setup has not been completed since */
 	bool has_streams, swept;
+	bool legacy_due; /* $MQTT_sess was missing, so all legacy sessions are to be converted */
 	/* stored sessions may be missing from memory until this worker has scanned them all
 	 * (doubt.h) */
 	bool has_doubt;
@@ -339,9 +337,9 @@ enum mqtt_state {
 	MQTT_SETTLED, /* idle; open requests, if any, need no further step */
 
 	MQTT_SETTING_UP, /* this and the next six are the steps of a CONNECT */
-	MQTT_CONVERTING,
-	MQTT_COMPLETING_SETUP,
 	MQTT_LOADING,
+	MQTT_CONVERTING,
+	MQTT_LOADING_AGAIN,
 	MQTT_OPENING,
 	MQTT_RELOADING_LEDGER,
 	MQTT_ACCEPTING,

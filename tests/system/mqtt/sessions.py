@@ -8,6 +8,7 @@ import signal
 
 from harness import Server, becomes, claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import ask
+from harness.jetstream import JetStream
 from harness.leaves import raw_leaf
 from harness.mqtt import (
 	PUBACK,
@@ -25,6 +26,7 @@ from harness.mqtt import (
 	nats,
 	packet,
 	state,
+	stored,
 	string,
 	u16,
 	wait_empty,
@@ -467,6 +469,21 @@ def orphaned_consumers_are_deleted(server):
 	becomes(lambda: [state(server, s)["consumer_count"] for s in ("msgs", "out")], [2, 1], 10, every=0.05,
 	        what="the sweep")
 	equal({c["config"].get("filter_subject") for c in consumers(server)}, {None, "$MQTT.msgs.kept"})
+
+
+@test(config=PLAIN, natsd_only=True)
+def legacy_sessions_keep_their_consumers(server):
+	old = "$MQTT_sess_ZCesaM56"
+	Device(server, "sub", clean=False).subscribe("t", 1).leave()
+	Device(server).publish("t", "waits", 1)
+	server.configure(config('js_api_timeout: "1s"'))  # the sweep waits so long
+	with JetStream(server) as js:
+		js.checked(js.ask("STREAM.CREATE." + old, {"name": old}))
+		js.store(old, body=stored(server, "sess", "ZCesaM56")[1])
+		js.checked(js.ask("STREAM.PURGE.$MQTT_sess"))
+	restart(server)
+	wait_until(lambda: old not in api(server, "STREAM.NAMES")["streams"], "the conversion by the sweep", every=0.05)
+	Device(server, "sub", clean=False).expect("t", "waits", 1)
 
 
 @test(config=PLAIN, natsd_only=True)

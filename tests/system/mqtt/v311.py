@@ -416,6 +416,18 @@ def legacy_sessions_are_converted_after_a_crash(server):
 	equal([Device(server, name, clean=False).present for name in "ba"], [1, 1])
 
 
+@test(config=config(rest='mappings { "$MQTT.sess.ZCesaM56": elsewhere }'), natsd_only=True)
+def legacy_session_that_fails_holds_up_no_other(server):
+	"""The copy of the session `sub` reaches only a client, which refuses it after the others have connected."""
+	c = nats(server, "elsewhere")
+	store_legacy_sessions(server, ["sub", "a"])
+	equal([Device(server, name, clean=False).present for name in ("new", "a")], [0, 1])
+	c.pub(c.msg().reply, '{"error":{"code":503,"err_code":10077,"description":"refused"}}')
+	server.wait_log("converting the legacy stream $MQTT_sess_ZCesaM56")
+	reload(server, PLAIN)
+	equal(Device(server, "sub", clean=False).present, 1)
+
+
 @test(config=config("max_ack_pending: 10"), natsd_only=True)
 def a_reload_widens_the_window(server):
 	d, publisher = Device(server).subscribe("t", 1).subscribe("u", 1).subscribe("v", 1), Device(server)
