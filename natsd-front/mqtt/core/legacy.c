@@ -8,16 +8,14 @@
 #include "common/text/quote.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
-#include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/stream_api.h"
 
-#define OLD_SESSION MQTT_SESSIONS "_" /* followed by the hash of the client ID */
 #define IF_ABSENT STR("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:0\r\n\r\n")
 
-/* A call with the session and context of `call`, and a new callback and tag. */
+/* A call with the session, context and seq of `call`, and a new callback and tag. */
 #define THEN(call, callback, number) (&(struct mqtt_call){ .done = (callback), \
 	.session = (call)->session, .context = (call)->context, .tag = (number), \
-	.background = (call)->session == NULL })
+	.seq = (call)->seq, .background = (call)->background })
 
 static void move_session(const struct mqtt_call *, uint64_t index);
 static void list_streams(const struct mqtt_call *, uint64_t offset);
@@ -51,7 +49,85 @@ copy(struct mqtt_tenant *t, const struct mqtt_reply *r, struct mqtt_request to, 
 	return (true);
 }
 
-/* ---- converting old sessions: call->context lists their streams, call->tag is an index ---- */
+/* Sends STREAM.UPDATE with the stream's config, which call->context has indexed, and these changes.
+ * False: no memory. */
+static bool
+update_stream(struct mqtt_tenant *t, const char *stream, struct str changes, const struct mqtt_call *call)
+{
+	struct mqtt_context *c = call->context;
+	struct buf body = MQTT_BUF;
+	struct json_out j;
+	bool ok = pick_index(c->indexes, json_in_value(changes), &c->memory) == 0;
+
+	json_begin(&j, &body, 0);
+	pick_index_write(&j, c->indexes);
+	ok &= json_end(&j) == 0;
+	if (ok)
+		mqtt_api(t, "STREAM.UPDATE.", stream, buf_str(&body), call);
+	buf_free(&body);
+	return (ok);
+}
+
+static bool
+is_marked(const struct mqtt_tenant *t, struct json_value config)
+{
+	return (str_eq(mqtt_json_text(t, config, "description"), STR(MQTT_LEGACY_MARK)));
+}
+
+/* ---- the end of a pass over all legacy streams ---- */
+
+static void
+on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	(void)r;
+	mqtt_legacy_move_sessions(call->tenant);
+}
+
+static void
+move_sessions_later(struct mqtt_tenant *t)
+{
+	t->legacy = MQTT_LEGACY_CONVERTING;
+	mqtt_wait(t, &(struct mqtt_call){ .done = on_waited, .background = true });
+}
+
+/* If this fails, the mark stays, and the worker that next notices it tries again. */
+static void
+remove_mark(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct json_value config = pick(r->json, "config");
+	struct mqtt_context *c = is_marked(call->tenant, config) ? mqtt_context_new(config.text) : NULL;
+
+	if (c != NULL && pick_index(c->indexes, c->json, &c->memory) == 0)
+		(void)update_stream(call->tenant, MQTT_SESSIONS, STR("{\"description\":\"\"}"),
+		    &(struct mqtt_call){ .context = c, .background = true });
+	mqtt_context_release(c);
+}
+
+/* Only a pass that found no session is the last, since streams that are deleted between two pages
+ * of the list make it skip others. */
+static void
+end_pass(const struct mqtt_call *call)
+{
+	if (call->seq > 0) {
+		move_sessions_later(call->tenant);
+		return;
+	}
+	call->tenant->legacy = MQTT_LEGACY_NONE;
+	mqtt_api(call->tenant, "STREAM.INFO.", MQTT_SESSIONS, MQTT_NO_BODY,
+	    &(struct mqtt_call){ .done = remove_mark, .background = true });
+}
+
+/* ---- converting old sessions: call->context lists their streams, call->tag is an index into that
+ * list, and call->seq counts the streams that held a session or could not be read ---- */
+
+static void
+move_next_session(const struct mqtt_call *call)
+{
+	struct mqtt_call next = *call;
+
+	next.seq++;
+	move_session(&next, call->tag + 1);
+}
 
 static const char *
 stream_at(const struct mqtt_call *call, uint64_t index)
@@ -59,7 +135,7 @@ stream_at(const struct mqtt_call *call, uint64_t index)
 	return (index < call->context->indexes->count ? call->context->indexes->at[index].name.p : NULL);
 }
 
-/* Fails the session that waits for the stream; without one, logs the reason and takes the next stream. */
+/* Reports a failure to the session that waits, or else to the log, and takes the next stream. */
 static void
 leave_unconverted(const struct mqtt_call *call, const char *why)
 {
@@ -71,7 +147,7 @@ leave_unconverted(const struct mqtt_call *call, const char *why)
 	else
 		mqtt_log(call->tenant, NULL, LOG_LVL_WARN, "MQTT sessions of account \"%s\": %s: %s",
 		    call->tenant->name, what, quote(str_of(why), reason));
-	move_session(call, call->tag + 1);
+	move_next_session(call);
 }
 
 static void
@@ -83,7 +159,7 @@ delete_old_session(const struct mqtt_call *call, const struct mqtt_reply *r)
 	}
 	mqtt_api(call->tenant, "STREAM.DELETE.", stream_at(call, call->tag), MQTT_NO_BODY,
 	    THEN(call, NULL, 0));
-	move_session(call, call->tag + 1);
+	move_next_session(call);
 }
 
 /* A conflict says that the session was copied earlier, but not in which JetStream domain.  It is
@@ -95,7 +171,7 @@ on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 	if (mqtt_is_conflict(r))
 		mqtt_get_last(call->tenant, MQTT_SESSIONS, mqtt_sessions_prefix(call->tenant, prefix),
-		    str_of(stream_at(call, call->tag) + strlen(OLD_SESSION)), THEN(call, delete_old_session, call->tag));
+		    str_of(stream_at(call, call->tag) + strlen(MQTT_LEGACY_SESSION)), THEN(call, delete_old_session, call->tag));
 	else
 		delete_old_session(call, r);
 }
@@ -129,20 +205,24 @@ move_session(const struct mqtt_call *call, uint64_t index)
 {
 	const char *stream = stream_at(call, index);
 
-	if (stream != NULL && (call->session != NULL || !call->tenant->broker->stopping))
+	if (call->background && call->tenant->broker->stopping)
+		return;
+	if (stream != NULL)
 		mqtt_get_last(call->tenant, stream, STR(""), str_of(stream),
 		    THEN(call, on_session_loaded, index));
+	else if (call->background)
+		end_pass(call);
 }
 
 void
 mqtt_legacy_move_session(struct mqtt_session *s)
 {
-	const size_t size = sizeof(OLD_SESSION) + NAME_HASH_CHARS;
+	const size_t size = sizeof(MQTT_LEGACY_SESSION) + NAME_HASH_CHARS;
 	struct mqtt_context *c = mqtt_context_new(MQTT_NO_BODY);
 	char *name = c == NULL ? NULL : arena_get(&c->memory, size);
 
 	if (name != NULL)
-		(void)snprintf(name, size, OLD_SESSION "%s", s->hash);
+		(void)snprintf(name, size, MQTT_LEGACY_SESSION "%s", s->hash);
 	if (name == NULL || pick_index_set(c->indexes, str_of(name), c->json, &c->memory) != 0)
 		lacks_memory(s);
 	else
@@ -160,11 +240,11 @@ on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 	for (size_t at = 0; pick_next(names, &at, &value); count++) {
 		struct str name = pick_text(value, &c->memory);
 
-		if (str_starts(name, STR(OLD_SESSION)) && subject_is_plain(name))
+		if (str_starts(name, STR(MQTT_LEGACY_SESSION)) && subject_is_plain(name))
 			c->memory.failed |= pick_index_set(c->indexes, name, c->json, &c->memory) != 0;
 	}
 	if (r->error != NULL || c->memory.failed)
-		call->tenant->legacy_due = true;
+		move_sessions_later(call->tenant);
 	else if (count > 0 && call->tag + count < mqtt_json_number(r->json, "total"))
 		list_streams(call, call->tag + count);
 	else
@@ -181,37 +261,31 @@ list_streams(const struct mqtt_call *call, uint64_t offset)
 void
 mqtt_legacy_move_sessions(struct mqtt_tenant *t)
 {
-	const struct mqtt_call first = { .tenant = t, .context = mqtt_context_new(MQTT_NO_BODY) };
+	const struct mqtt_call first = { .tenant = t, .context = mqtt_context_new(MQTT_NO_BODY), .background = true };
 
-	t->legacy_due = first.context == NULL;
-	if (first.context != NULL)
+	t->legacy = MQTT_LEGACY_CONVERTING;
+	if (first.context == NULL)
+		move_sessions_later(t);
+	else
 		list_streams(&first, 0);
 	mqtt_context_release(first.context);
 }
 
 bool
-mqtt_legacy_is_session(struct str stream)
+mqtt_legacy_notice(struct mqtt_tenant *t, struct json_value config)
 {
-	return (str_starts(stream, STR(OLD_SESSION)) && stream.n == strlen(OLD_SESSION) + NAME_HASH_CHARS);
+	if (t->legacy == MQTT_LEGACY_NONE && is_marked(t, config))
+		move_sessions_later(t);
+	return (t->legacy != MQTT_LEGACY_NONE);
 }
 
 /* ---- converting retained messages: call->context is the stream's config, tag a sequence ---- */
 
 static void
-update_stream(struct str changes, const struct mqtt_call *call)
+update_retained(struct str changes, const struct mqtt_call *call)
 {
-	struct mqtt_context *c = call->context;
-	struct buf body = MQTT_BUF;
-	struct json_out j;
-	int rc = pick_index(c->indexes, json_in_value(changes), &c->memory);
-
-	json_begin(&j, &body, 0);
-	pick_index_write(&j, c->indexes);
-	if (rc != 0 || json_end(&j) != 0)
+	if (!update_stream(call->session->tenant, MQTT_RETAINED, changes, call))
 		lacks_memory(call->session);
-	else
-		mqtt_api(call->session->tenant, "STREAM.UPDATE.", MQTT_RETAINED, buf_str(&body), call);
-	buf_free(&body);
 }
 
 static void
@@ -222,7 +296,7 @@ on_retained_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 	struct str subject = mqtt_json_text(call->tenant, record, "subject");
 
 	if (r->code == MQTT_JS_NO_MESSAGE)
-		update_stream(STR("{\"max_msgs_per_subject\":1}"), THEN(call, NULL, 0));
+		update_retained(STR("{\"max_msgs_per_subject\":1}"), THEN(call, NULL, 0));
 	else if (seq <= call->tag)
 		(void)succeeded(call, r);
 	else if (mqtt_topic_fault(subject, true) != NULL || !subject_valid(subject))
@@ -255,7 +329,7 @@ mqtt_legacy_move_retained(struct mqtt_session *s, struct json_value config)
 	if (c == NULL || pick_index(c->indexes, c->json, &c->memory) != 0)
 		lacks_memory(s);
 	else
-		update_stream(STR("{\"subjects\":[\"" MQTT_RETAINED_PREFIX ">\"]}"),
+		update_retained(STR("{\"subjects\":[\"" MQTT_RETAINED_PREFIX ">\"]}"),
 		    &(struct mqtt_call){ .done = move_retained, .session = s, .context = c });
 	mqtt_context_release(c);
 }

@@ -1,10 +1,11 @@
 /*
  * legacy - converts the streams that old releases of nats-server left behind.
  *
- * Those releases kept each session in a stream of its own, "$MQTT_sess_<hash>".  Nothing records
- * whether all have been moved into $MQTT_sess: any server, nats-server too, may be moving them or
- * may have been interrupted.  So a CONNECT that wants to resume a session and finds none in
- * $MQTT_sess always looks for its legacy stream.
+ * Those releases kept each session in a stream of its own.  If such streams exist, $MQTT_sess is
+ * created with the description MQTT_LEGACY_MARK, which tells every server, also after a restart,
+ * that the conversion is unfinished.  A worker that knows this converts a device's own session at
+ * each CONNECT, and all others in the background.  It removes the mark when none is left.  Accounts
+ * without the mark thus make no request that needs the meta leader or further permissions.
  *
  * An item is deleted only after its copy is stored.  A session that is passed to a function waits
  * for the conversion and fails with it.
@@ -13,16 +14,21 @@
 #define FRONT_MQTT_CORE_LEGACY_H
 
 #include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/core/streams.h"
+
+#define MQTT_LEGACY_SESSION MQTT_SESSIONS "_" /* with the hash of a client ID, the name of its stream */
+#define MQTT_LEGACY_MARK "Legacy MQTT sessions are being converted"
 
 /* mqtt_legacy_move_session - moves this session into $MQTT_sess, if it has a legacy stream. */
 void mqtt_legacy_move_session(struct mqtt_session *);
 
-/* mqtt_legacy_move_sessions - the same for all sessions, in the background; a failure is logged.
- * Clears tenant->legacy_due, and sets it again if the streams cannot be listed. */
+/* mqtt_legacy_move_sessions - the same for all sessions, in the background.  Failures are logged,
+ * and the pass is repeated after js_api_timeout until it finds no session. */
 void mqtt_legacy_move_sessions(struct mqtt_tenant *);
 
-/* mqtt_legacy_is_session - whether a stream has the name of a legacy session. */
-bool mqtt_legacy_is_session(struct str stream);
+/* mqtt_legacy_notice - joins the conversion if this config of $MQTT_sess has the mark.  Returns
+ * whether the account may have legacy sessions. */
+bool mqtt_legacy_notice(struct mqtt_tenant *, struct json_value config);
 
 /* mqtt_legacy_move_retained - from the one subject "$MQTT.rmsgs" to a subject for each topic.
  * config: of the stream. */

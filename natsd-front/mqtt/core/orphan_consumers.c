@@ -28,7 +28,6 @@ struct suspect {
 
 static void delete_from(const struct mqtt_call *, uint64_t index);
 static void list_from(const struct mqtt_call *, uint64_t offset);
-static void list_streams(const struct mqtt_call *, uint64_t offset);
 
 static void
 give_up(const struct mqtt_call *call)
@@ -106,39 +105,21 @@ on_record(const struct mqtt_call *call, const struct mqtt_reply *r)
 		give_up(call);
 }
 
-/* A legacy session uses consumers too, but is not in $MQTT_sess.  If there is one, this search ends
- * and has them converted for the next. */
+/* Legacy sessions use consumers too, but are not in $MQTT_sess. */
 static void
-on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
+on_sessions_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	struct json_value names = pick(r->json, "streams"), value;
-	uint64_t next = call->tag;
-	bool has_legacy = false;
-
-	for (size_t at = 0; pick_next(names, &at, &value); next++)
-		has_legacy |= mqtt_legacy_is_session(pick_text(value, &call->tenant->broker->scratch));
-	if (r->error != NULL || call->tenant->broker->scratch.failed)
+	if (r->error != NULL || mqtt_legacy_notice(call->tenant, pick(r->json, "config")) || call->tenant->broker->scratch.failed)
 		give_up(call);
-	else if (has_legacy)
-		mqtt_legacy_move_sessions(call->tenant);
-	else if (next > call->tag && next < mqtt_json_number(r->json, "total"))
-		list_streams(call, next);
 	else
 		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", 1, THEN(call, on_record, 1));
-}
-
-static void
-list_streams(const struct mqtt_call *call, uint64_t offset)
-{
-	mqtt_api(call->tenant, "STREAM.NAMES", "", mqtt_object_of(call->tenant, "offset", offset),
-	    THEN(call, on_streams_listed, offset));
 }
 
 static void
 on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	(void)r;
-	list_streams(call, 0);
+	mqtt_api(call->tenant, "STREAM.INFO.", MQTT_SESSIONS, MQTT_NO_BODY, THEN(call, on_sessions_info, 0));
 }
 
 /* ---- listing the consumers ---- */

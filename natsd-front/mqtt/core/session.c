@@ -348,7 +348,7 @@ step_reload_ledger(struct mqtt_session *s)
 static enum mqtt_state
 step_opened(struct mqtt_session *s)
 {
-	if (s->tenant->legacy_due)
+	if (s->tenant->legacy == MQTT_LEGACY_FOUND)
 		mqtt_legacy_move_sessions(s->tenant);
 	mqtt_ledger_claim(s);
 	if (mqtt_settle_will(s))
@@ -416,21 +416,6 @@ step_open(struct mqtt_session *s)
 	return (MQTT_OPENING);
 }
 
-/* Also needed if no legacy stream was found: another worker or server may just have converted it. */
-static enum mqtt_state
-step_load_again(struct mqtt_session *s)
-{
-	mqtt_record_load(s);
-	return (MQTT_LOADING_AGAIN);
-}
-
-static enum mqtt_state
-step_convert(struct mqtt_session *s)
-{
-	mqtt_legacy_move_session(s);
-	return (MQTT_CONVERTING);
-}
-
 static enum mqtt_state
 step_load(struct mqtt_session *s)
 {
@@ -439,6 +424,14 @@ step_load(struct mqtt_session *s)
 	s->tenant->has_streams = s->tenant->sweep_due = true;
 	mqtt_record_load(s);
 	return (MQTT_LOADING);
+}
+
+static enum mqtt_state
+step_convert(struct mqtt_session *s)
+{
+	if (s->tenant->legacy != MQTT_LEGACY_NONE)
+		mqtt_legacy_move_session(s);
+	return (MQTT_CONVERTING);
 }
 
 static enum mqtt_state
@@ -531,12 +524,10 @@ next_step(const struct mqtt_session *s)
 	case MQTT_SETTLED:
 		break;
 	case MQTT_SETTING_UP:
+		return (step_convert);
+	case MQTT_CONVERTING:
 		return (step_load);
 	case MQTT_LOADING:
-		return (s->seq == 0 && s->device != NULL && !s->device->clean_start ? step_convert : step_open);
-	case MQTT_CONVERTING:
-		return (step_load_again);
-	case MQTT_LOADING_AGAIN:
 		return (step_open);
 	case MQTT_OPENING:
 		return (s->save_conflicted ? step_load : step_opened);

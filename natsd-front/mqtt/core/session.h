@@ -14,8 +14,7 @@
  *	device left	[CLAIMING_WILL], then saves the session, or [EXPIRING] and erases it
  *	eviction	closes the device, then EVICTING until no record is left
  *	backlog shrank	SAVING_BACKLOG
- *	CONNECT		closes the old device, SETTING_UP, LOADING, [CONVERTING, LOADING_AGAIN], OPENING,
- *			ACCEPTING, [FETCHING]
+ *	CONNECT		closes the old device, SETTING_UP, CONVERTING, LOADING, OPENING, ACCEPTING, [FETCHING]
  *	SUBSCRIBE	PREPARING, CHANGING, MEASURING, CONFIRMING, FETCHING
  *
  * The device may vanish in any state.  A failure ends any state, and closes the device.

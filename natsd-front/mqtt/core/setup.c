@@ -23,6 +23,8 @@ static const struct stream {
 	{ MQTT_RETAINED, "retained messages", MQTT_RETAINED_PREFIX, false, false },
 };
 
+static void list_streams(const struct mqtt_call *, uint64_t offset);
+
 static void
 on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -58,8 +60,9 @@ create(const struct mqtt_call *call)
 	char prefix[MQTT_SESSIONS_PREFIX_MAX];
 	struct json_out *j = mqtt_object_begin(call->tenant);
 
-	call->tenant->legacy_due |= s->prefix == NULL;
 	json_kstr(j, "name", str_of(s->name));
+	if (s->prefix == NULL && call->tenant->legacy != MQTT_LEGACY_NONE)
+		json_kstr(j, "description", STR(MQTT_LEGACY_MARK));
 	json_key(j, "subjects");
 	json_array_begin(j);
 	json_str(j, mqtt_join(call->tenant, s->prefix != NULL ? str_of(s->prefix) : mqtt_sessions_prefix(call->tenant, prefix),
@@ -73,6 +76,32 @@ create(const struct mqtt_call *call)
 	json_ki64(j, "num_replicas", replicas_for(call->tenant));
 	mqtt_api(call->tenant, "STREAM.CREATE.", s->name, mqtt_object_end(call->tenant),
 	    &(struct mqtt_call){ .done = on_created, .session = call->session, .tag = call->tag });
+}
+
+/* Creates $MQTT_sess once it is known whether the account has legacy sessions. */
+static void
+on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_tenant *t = call->tenant;
+	struct json_value names = pick(r->json, "streams"), value;
+	uint64_t next = call->seq;
+
+	for (size_t at = 0; pick_next(names, &at, &value); next++)
+		if (t->legacy == MQTT_LEGACY_NONE && str_starts(pick_text(value, &t->broker->scratch), STR(MQTT_LEGACY_SESSION)))
+			t->legacy = MQTT_LEGACY_FOUND;
+	if (r->error != NULL || t->broker->scratch.failed)
+		mqtt_session_fail(call->session, "listing the streams", r->error != NULL ? r->error : "out of memory");
+	else if (next > call->seq && next < mqtt_json_number(r->json, "total"))
+		list_streams(call, next);
+	else
+		create(call);
+}
+
+static void
+list_streams(const struct mqtt_call *call, uint64_t offset)
+{
+	mqtt_api(call->tenant, "STREAM.NAMES", "", mqtt_object_of(call->tenant, "offset", offset),
+	    &(struct mqtt_call){ .done = on_streams_listed, .session = call->session, .tag = call->tag, .seq = offset });
 }
 
 static void
@@ -89,12 +118,16 @@ review(const struct mqtt_call *call, struct json_value config)
 	if (strcmp(s->name, MQTT_RETAINED) == 0 &&
 	    mqtt_json_number(config, "max_msgs_per_subject") != 1)
 		mqtt_legacy_move_retained(call->session, config);
+	if (s->prefix == NULL)
+		(void)mqtt_legacy_notice(call->tenant, config);
 }
 
 static void
 on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->code == MQTT_JS_NO_STREAM)
+	if (r->code == MQTT_JS_NO_STREAM && streams[call->tag].prefix == NULL)
+		list_streams(call, 0);
+	else if (r->code == MQTT_JS_NO_STREAM)
 		create(call);
 	else if (r->error != NULL)
 		mqtt_session_fail(call->session, streams[call->tag].name, r->error);

@@ -116,6 +116,12 @@ struct mqtt_inbox {
 
 enum mqtt_domain_state { MQTT_DOMAIN_ASSUMED, MQTT_DOMAIN_ASKED, MQTT_DOMAIN_KNOWN };
 
+enum mqtt_legacy { /* whether an account has sessions in nats-server's old format (legacy.h) */
+	MQTT_LEGACY_NONE,
+	MQTT_LEGACY_FOUND, /* this worker has found some, and has not begun to convert them all */
+	MQTT_LEGACY_CONVERTING,
+};
+
 struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	SLIST_ENTRY(mqtt_tenant) link;
 	struct mqtt_broker *broker;
@@ -148,8 +154,8 @@ struct mqtt_tenant { /* the MQTT state of one account on one worker */
 	size_t fetches;		/* fetch.c: sessions that are fetching retained messages */
 	uint64_t sweeps;	/* scans of the stored sessions that have begun (sweep.c) */
 	struct mono orphans_at; /* when to search for unused consumers again; 0: now */
+	enum mqtt_legacy legacy;
 	bool has_streams, swept;
-	bool legacy_due; /* $MQTT_sess was missing, so all legacy sessions are to be converted */
 	/* stored sessions may be missing from memory until this worker has scanned them all
 	 * (doubt.h) */
 	bool has_doubt;
@@ -336,10 +342,9 @@ struct mqtt_ledger MEMBERS(
 enum mqtt_state {
 	MQTT_SETTLED, /* idle; open requests, if any, need no further step */
 
-	MQTT_SETTING_UP, /* this and the next six are the steps of a CONNECT */
-	MQTT_LOADING,
+	MQTT_SETTING_UP, /* this and the next five are the steps of a CONNECT */
 	MQTT_CONVERTING,
-	MQTT_LOADING_AGAIN,
+	MQTT_LOADING,
 	MQTT_OPENING,
 	MQTT_RELOADING_LEDGER,
 	MQTT_ACCEPTING,

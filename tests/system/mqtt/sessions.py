@@ -481,8 +481,11 @@ def legacy_sessions_keep_their_consumers(server):
 		js.checked(js.ask("STREAM.CREATE." + old, {"name": old}))
 		js.store(old, body=stored(server, "sess", "ZCesaM56")[1])
 		js.checked(js.ask("STREAM.PURGE.$MQTT_sess"))
+		marked = {**js.ask("STREAM.INFO.$MQTT_sess")["config"], "description": "Legacy MQTT sessions are being converted"}
+		js.checked(js.ask("STREAM.UPDATE.$MQTT_sess", marked))
 	restart(server)
-	wait_until(lambda: old not in api(server, "STREAM.NAMES")["streams"], "the conversion by the sweep", every=0.05)
+	wait_until(lambda: not api(server, "STREAM.INFO.$MQTT_sess")["config"].get("description"), "the conversion", every=0.05)
+	true(old not in api(server, "STREAM.NAMES")["streams"], "the old stream is deleted")
 	Device(server, "sub", clean=False).expect("t", "waits", 1)
 
 

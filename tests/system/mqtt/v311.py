@@ -407,13 +407,27 @@ def legacy_session_stays_until_its_copy_is_found(server):
 def legacy_sessions_are_converted_after_a_crash(server):
 	"""The first copy reaches only a client, so the server is killed in the middle of the conversion."""
 	c = nats(server, "elsewhere.>")
-	store_legacy_sessions(server, ["a", "b"])
+	store_legacy_sessions(server, ["a", "b", "c"])
 	_waiting = Device(server, "a", clean=False, code=None)
 	c.msg()
 	server.kill()
 	server.configure(PLAIN)
 	server.start()
 	equal([Device(server, name, clean=False).present for name in "ba"], [1, 1])
+	Device(server, "c").leave()
+	equal(Device(server, "c", clean=False).present, 0, "a session after a clean start")
+
+
+@test(config=PLAIN, natsd_only=True)
+def new_sessions_ask_for_no_legacy_stream(server):
+	"""Such a request would need the meta leader, and on a leaf node a permission for all streams."""
+	Device(server, "first", clean=False)
+	c = nats(server, "$JS.API.>")
+	Device(server, "second", clean=False)
+	c.pub("$JS.API.end")
+	subjects = list(iter(lambda: c.msg().subject, "$JS.API.end"))
+	true("$JS.API.STREAM.MSG.GET.$MQTT_sess" in subjects, "the server's requests are seen")
+	equal([subject for subject in subjects if "$MQTT_sess_" in subject or subject.endswith("STREAM.NAMES")], [])
 
 
 @test(config=config(rest='mappings { "$MQTT.sess.ZCesaM56": elsewhere }'), natsd_only=True)
