@@ -135,19 +135,34 @@ stream_at(const struct mqtt_call *call, uint64_t index)
 	return (index < call->context->indexes->count ? call->context->indexes->at[index].name.p : NULL);
 }
 
+static void
+log_failure(const struct mqtt_call *call, const char *verb, const char *why)
+{
+	char reason[QUOTE_TEXT_MAX];
+
+	mqtt_log(call->tenant, NULL, LOG_LVL_WARN, "MQTT sessions of account \"%s\": %s the legacy stream %s: %s",
+	    call->tenant->name, verb, stream_at(call, call->tag), quote(str_of(why), reason));
+}
+
 /* Reports a failure to the session that waits, or else to the log, and takes the next stream. */
 static void
 leave_unconverted(const struct mqtt_call *call, const char *why)
 {
-	char what[2 * MQTT_NAME_MAX], reason[QUOTE_TEXT_MAX];
+	char what[2 * MQTT_NAME_MAX];
 
 	(void)snprintf(what, sizeof(what), "converting the legacy stream %s", stream_at(call, call->tag));
 	if (call->session != NULL)
 		mqtt_session_fail(call->session, what, why);
 	else
-		mqtt_log(call->tenant, NULL, LOG_LVL_WARN, "MQTT sessions of account \"%s\": %s: %s",
-		    call->tenant->name, what, quote(str_of(why), reason));
+		log_failure(call, "converting", why);
 	move_next_session(call);
+}
+
+static void
+on_session_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error != NULL && r->code != MQTT_JS_NO_STREAM)
+		log_failure(call, "deleting", r->error);
 }
 
 static void
@@ -158,7 +173,7 @@ delete_old_session(const struct mqtt_call *call, const struct mqtt_reply *r)
 		return;
 	}
 	mqtt_api(call->tenant, "STREAM.DELETE.", stream_at(call, call->tag), MQTT_NO_BODY,
-	    THEN(call, NULL, 0));
+	    THEN(call, on_session_deleted, call->tag));
 	move_next_session(call);
 }
 
@@ -214,22 +229,6 @@ move_session(const struct mqtt_call *call, uint64_t index)
 		end_pass(call);
 }
 
-void
-mqtt_legacy_move_session(struct mqtt_session *s)
-{
-	const size_t size = sizeof(MQTT_LEGACY_SESSION) + NAME_HASH_CHARS;
-	struct mqtt_context *c = mqtt_context_new(MQTT_NO_BODY);
-	char *name = c == NULL ? NULL : arena_get(&c->memory, size);
-
-	if (name != NULL)
-		(void)snprintf(name, size, MQTT_LEGACY_SESSION "%s", s->hash);
-	if (name == NULL || pick_index_set(c->indexes, str_of(name), c->json, &c->memory) != 0)
-		lacks_memory(s);
-	else
-		move_session(&(struct mqtt_call){ .tenant = s->tenant, .session = s, .context = c }, 0);
-	mqtt_context_release(c);
-}
-
 static void
 on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
@@ -243,11 +242,13 @@ on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 		if (str_starts(name, STR(MQTT_LEGACY_SESSION)) && subject_is_plain(name))
 			c->memory.failed |= pick_index_set(c->indexes, name, c->json, &c->memory) != 0;
 	}
-	if (r->error != NULL || c->memory.failed)
+	if (call->background && (r->error != NULL || c->memory.failed))
 		move_sessions_later(call->tenant);
+	else if (c->memory.failed)
+		lacks_memory(call->session);
 	else if (count > 0 && call->tag + count < mqtt_json_number(r->json, "total"))
 		list_streams(call, call->tag + count);
-	else
+	else if (succeeded(call, r))
 		move_session(call, 0);
 }
 
@@ -256,6 +257,22 @@ list_streams(const struct mqtt_call *call, uint64_t offset)
 {
 	mqtt_api(call->tenant, "STREAM.NAMES", "", mqtt_object_of(call->tenant, "offset", offset),
 	    THEN(call, on_streams_listed, offset));
+}
+
+/* Finds the stream by its subject, which is also its name.  A request to the stream itself could be
+ * denied on a leaf connection even if there is no such stream. */
+void
+mqtt_legacy_move_session(struct mqtt_session *s)
+{
+	const struct mqtt_call call = { .done = on_streams_listed, .session = s, .context = mqtt_context_new(MQTT_NO_BODY) };
+	char body[2 * MQTT_NAME_MAX];
+
+	(void)snprintf(body, sizeof(body), "{\"subject\":\"" MQTT_LEGACY_SESSION "%s\"}", s->hash);
+	if (call.context == NULL)
+		lacks_memory(s);
+	else
+		mqtt_api(s->tenant, "STREAM.NAMES", "", str_of(body), &call);
+	mqtt_context_release(call.context);
 }
 
 void

@@ -4,11 +4,14 @@
  * Those releases kept each session in a stream of its own.  If such streams exist, $MQTT_sess is
  * created with the description MQTT_LEGACY_MARK, which tells every server, also after a restart,
  * that the conversion is unfinished.  A worker that knows this converts a device's own session at
- * each CONNECT, and all others in the background.  It removes the mark when none is left.  Accounts
- * without the mark thus make no request that needs the meta leader or further permissions.
+ * each CONNECT, and all others in the background.  It removes the mark when none is left.  Once
+ * $MQTT_sess exists without the mark, the conversion costs a CONNECT no request.
  *
- * An item is deleted only after its copy is stored.  A session that is passed to a function waits
- * for the conversion and fails with it.
+ * nats-server neither sets nor reads the mark.  A device that it serves before the conversion has
+ * ended, or that natsd serves while nats-server converts, gets an empty session.
+ *
+ * An item is deleted only after its copy is stored.  The session that is passed to
+ * mqtt_legacy_move_session() or mqtt_legacy_move_retained() waits for it, and fails with it.
  */
 #ifndef FRONT_MQTT_CORE_LEGACY_H
 #define FRONT_MQTT_CORE_LEGACY_H
@@ -26,8 +29,8 @@ void mqtt_legacy_move_session(struct mqtt_session *);
  * and the pass is repeated after js_api_timeout until it finds no session. */
 void mqtt_legacy_move_sessions(struct mqtt_tenant *);
 
-/* mqtt_legacy_notice - joins the conversion if this config of $MQTT_sess has the mark.  Returns
- * whether the account may have legacy sessions. */
+/* mqtt_legacy_notice - if this config of $MQTT_sess has the mark, begins to convert all sessions
+ * after js_api_timeout.  Returns whether the account may have legacy sessions. */
 bool mqtt_legacy_notice(struct mqtt_tenant *, struct json_value config);
 
 /* mqtt_legacy_move_retained - from the one subject "$MQTT.rmsgs" to a subject for each topic.

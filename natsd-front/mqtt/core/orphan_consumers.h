@@ -6,7 +6,7 @@
  *
  * The wait gives a session that has just created a consumer time to be stored.  A session that is
  * stored again during the search moves to the end of the stream of sessions, so it is not missed.
- * Nothing is deleted while the account has legacy sessions (legacy.h).
+ * Nothing is deleted while $MQTT_sess has the mark of legacy sessions (legacy.h).
  */
 #ifndef FRONT_MQTT_CORE_ORPHAN_CONSUMERS_H
 #define FRONT_MQTT_CORE_ORPHAN_CONSUMERS_H

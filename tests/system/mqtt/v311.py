@@ -418,6 +418,17 @@ def legacy_sessions_are_converted_after_a_crash(server):
 	equal(Device(server, "c", clean=False).present, 0, "a session after a clean start")
 
 
+@test(config=config(rest='mappings { "$JS.API.STREAM.MSG.GET.$MQTT_sess_ZCesaM56": elsewhere }'), natsd_only=True)
+def legacy_streams_are_read_only_if_they_exist(server):
+	"""The mapping stands in for a leaf connection that denies the request, and keeps the conversion from ending."""
+	c = nats(server, "$JS.API.STREAM.MSG.GET.*")
+	store_legacy_sessions(server, ["sub"])
+	equal(Device(server, "new", clean=False).present, 0)
+	c.pub("$JS.API.STREAM.MSG.GET.end")
+	subjects = set(iter(lambda: c.msg().subject, "$JS.API.STREAM.MSG.GET.end"))
+	equal(subjects, {"$JS.API.STREAM.MSG.GET.$MQTT_sess"})
+
+
 @test(config=PLAIN, natsd_only=True)
 def new_sessions_ask_for_no_legacy_stream(server):
 	"""Such a request would need the meta leader, and on a leaf node a permission for all streams."""
