@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include <arpa/inet.h>
@@ -28,7 +29,7 @@
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/conn_s2.h"
 
-#define CONN_DRAIN_READS 16 /* of what a peer still sends when we close */
+#define DISCARD_MOST (1 << 20) /* bytes of unread input, when a connection is closed */
 
 int
 conn_io_init(struct io_room *io)
@@ -377,20 +378,31 @@ keeps_socket(struct conn *c)
 	return (true);
 }
 
-/* What the peer sent and we never read would turn our close into a reset that can overtake the
- * -ERR; so the end is said first, and what is there is read away. */
+/* Reads no more than the socket can hold, so it does not keep up with a peer that goes on sending. */
+static void
+discard_input(struct conn *c)
+{
+	int capacity;
+	socklen_t size = sizeof(capacity);
+	ssize_t n;
+
+	if (getsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &capacity, &size) != 0)
+		return;
+	for (ssize_t left = MIN(capacity, DISCARD_MOST); left > 0; left -= n)
+		if ((n = recv(c->fd, c->worker->io.read_buf, WORKER_READ_BYTES, MSG_DONTWAIT)) <= 0)
+			return;
+}
+
+/* Unread input would turn the close into a reset, which can overtake the -ERR.  So the FIN is sent first, and that input is discarded. */
 static void
 conn_hang_up(struct conn *c)
 {
 	enum reason r = (enum reason)c->reason;
-	unsigned i;
 
 	if (r != REASON_CLIENT_CLOSED && r != REASON_READ_ERROR && r != REASON_WRITE_ERROR) {
 		conn_tls_hang_up(c);
 		shutdown(c->fd, SHUT_WR);
-		for (i = 0; i < CONN_DRAIN_READS; i++)
-			if (recv(c->fd, c->worker->io.read_buf, WORKER_READ_BYTES, MSG_DONTWAIT) <= 0)
-				break;
+		discard_input(c);
 	} else if ((c->flags & CONN_TLS_OVER) != 0) {
 		conn_tls_hang_up(c);
 	}

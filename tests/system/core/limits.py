@@ -13,6 +13,7 @@ import time
 
 from harness import LONG, REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import STAND_INS, need_no_sanitizer
+from harness.cluster import frozen
 from harness.topology import ALONE, peer
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
@@ -35,6 +36,19 @@ def max_payload_8(server):
 	c.sub("foo")
 	c.pub("foo", b"x" * 1048576)
 	c.expect(b"MSG foo 1 1048576\r\n" + b"x" * 1048576 + b"\r\n")
+
+
+@test(config="max_payload: 10", natsd_only=True)
+def a_refused_payload_is_not_read_to_its_end(server):
+	"""The publisher's socket is reset, so its write fails."""
+	c = Client(server, QUIET)
+	c.flush()
+	publish = b"PUB foo 900000\r\n" + bytes(900000)
+	with frozen(server, "front"):
+		if c.socket.send(publish) < len(publish):
+			raise Skip("the send buffer is too small")
+	c.expect_err("Maximum Payload Violation")
+	wait_until(lambda: c.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR), "a reset")
 
 
 @test(config="max_payload: 10")
