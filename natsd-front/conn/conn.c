@@ -1,7 +1,7 @@
 #include "config.h"
 
-#include <sys/param.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -29,7 +29,7 @@
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/conn_s2.h"
 
-#define DISCARD_MOST (1 << 20) /* bytes of unread input, when a connection is closed */
+#define DISCARD_BUFFERS 16 /* of unread input, at most, when a connection is closed */
 
 int
 conn_io_init(struct io_room *io)
@@ -378,19 +378,15 @@ keeps_socket(struct conn *c)
 	return (true);
 }
 
-/* Reads no more than the socket can hold, so it does not keep up with a peer that goes on sending. */
+/* A single call takes what has arrived, and cannot keep up with a peer that goes on sending. */
 static void
 discard_input(struct conn *c)
 {
-	int capacity;
-	socklen_t size = sizeof(capacity);
-	ssize_t n;
+	struct iovec parts[DISCARD_BUFFERS];
 
-	if (getsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &capacity, &size) != 0)
-		return;
-	for (ssize_t left = MIN(capacity, DISCARD_MOST); left > 0; left -= n)
-		if ((n = recv(c->fd, c->worker->io.read_buf, WORKER_READ_BYTES, MSG_DONTWAIT)) <= 0)
-			return;
+	for (size_t i = 0; i < DISCARD_BUFFERS; i++)
+		parts[i] = (struct iovec){ c->worker->io.read_buf, WORKER_READ_BYTES };
+	(void)recvmsg(c->fd, &(struct msghdr){ .msg_iov = parts, .msg_iovlen = DISCARD_BUFFERS }, MSG_DONTWAIT);
 }
 
 /* Unread input would turn the close into a reset, which can overtake the -ERR.  So the FIN is sent first, and that input is discarded. */

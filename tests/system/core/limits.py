@@ -3,12 +3,14 @@
 
 import ctypes
 import datetime
+import fcntl
 import itertools
 import math
 import re
 import socket
 import statistics
 import struct
+import termios
 import time
 
 from harness import LONG, REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
@@ -38,17 +40,36 @@ def max_payload_8(server):
 	c.expect(b"MSG foo 1 1048576\r\n" + b"x" * 1048576 + b"\r\n")
 
 
-@test(config="max_payload: 10", natsd_only=True)
-def a_refused_payload_is_not_read_to_its_end(server):
-	"""The publisher's socket is reset, so its write fails."""
+def publish_too_much(server, size):
+	"""Returns the publisher, once it has read the refusal, and how many bytes waited in its socket before the server read any."""
 	c = Client(server, QUIET)
 	c.flush()
-	publish = b"PUB foo 900000\r\n" + bytes(900000)
 	with frozen(server, "front"):
-		if c.socket.send(publish) < len(publish):
-			raise Skip("the send buffer is too small")
+		# An urgent byte ends the server's first read.  A long read could make the kernel enlarge the receive buffer.
+		c.socket.send(b"PUB foo %d\r\n!" % size, socket.MSG_OOB)
+		c.socket.send(bytes(size))
+		waiting = struct.unpack("i", fcntl.ioctl(c.socket, termios.TIOCOUTQ, bytes(4)))[0]
 	c.expect_err("Maximum Payload Violation")
-	wait_until(lambda: c.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR), "a reset")
+	return c, waiting
+
+
+def is_reset(c):
+	return c.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) != 0
+
+
+@test(config="max_payload: 10", natsd_only=True)
+def a_refused_payload_that_has_arrived_causes_no_reset(server):
+	c, _ = publish_too_much(server, 5000)
+	Client(server, QUIET).flush()
+	true(not is_reset(c), "the connection was reset")
+
+
+@test(config="max_payload: 10", natsd_only=True)
+def a_refused_payload_is_not_read_to_its_end(server):
+	c, waiting = publish_too_much(server, 900000)
+	if waiting < 200000:
+		raise Skip("too little of the payload waited in the publisher's socket")
+	wait_until(lambda: is_reset(c), "a reset")
 
 
 @test(config="max_payload: 10")
