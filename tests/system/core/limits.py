@@ -12,6 +12,7 @@ import statistics
 import struct
 import termios
 import time
+from pathlib import Path
 
 from harness import LONG, REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import STAND_INS, need_no_sanitizer
@@ -44,7 +45,9 @@ def publish_too_much(server, size):
 	"""Returns the publisher, once it has read the refusal, and how many bytes waited in its socket before the server read any."""
 	c = Client(server, QUIET)
 	c.flush()
+	threads = list(Path(f"/proc/{server.role('front')}/task").glob("*/stat"))
 	with frozen(server, "front"):
+		wait_until(lambda: all(") T " in thread.read_text() for thread in threads), "the stop of all threads")
 		# An urgent byte ends the server's first read.  A long read could make the kernel enlarge the receive buffer.
 		c.socket.send(b"PUB foo %d\r\n!" % size, socket.MSG_OOB)
 		c.socket.send(bytes(size))
