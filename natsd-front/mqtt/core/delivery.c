@@ -341,6 +341,20 @@ message_of(const struct msg *m)
 	    .headers = headers, .payload = { m->body.p + m->hdr, m->body.n - m->hdr } });
 }
 
+/*
+ * Whether the message that is being delivered live is certain to be stored after the session's
+ * consumers were created.  Other workers and servers may have stored it earlier.  So may this
+ * broker: Wills and released QoS 2 messages are delivered from its outbox, where they may have
+ * waited since before the SUBSCRIBE.
+ */
+static bool
+follows_consumers(const struct mqtt_session *s)
+{
+	uint64_t sending = s->tenant->broker->sending;
+
+	return (!mqtt_streams_are_shared(s->tenant) && (sending == 0 || sending > s->subscribed_call));
+}
+
 ssize_t
 mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
 {
@@ -350,10 +364,8 @@ mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
 	struct mqtt_encoded e;
 
 	/* Tell a running fetch of retained messages to skip this one, since the client gets it here
-	 * or, if `stored`, from its consumer.  The latter is not certain if other workers or
-	 * servers write to the stream: they may have stored the message before the consumer
-	 * existed. */
-	if (!stored || !mqtt_streams_are_shared(p->filter->session->tenant))
+	 * or, if `stored`, from its consumer. */
+	if (!stored || follows_consumers(p->filter->session))
 		mqtt_backlog_note_live(p, &m);
 	if (stored)
 		return (MQTT_FROM_STREAM);

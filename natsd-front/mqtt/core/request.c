@@ -604,6 +604,8 @@ send_one(struct mqtt_broker *b, const uint8_t *record)
 	struct queued q;
 
 	memcpy(&q, record, sizeof(q));
+	if (q.call != 0)
+		b->sending = q.call;
 	call = id_table_get(&b->calls, q.call);
 	if (call != NULL && mqtt_has_peers(call->tenant))
 		return (send_among_peers(call, record));
@@ -669,8 +671,10 @@ send_outbox(struct mqtt_broker *b)
 	size_t at = 0;
 
 	b->outbox = MQTT_BUF;
+	b->sending = 1;
 	while (at < queue.len && send_one(b, queue.data + at))
 		at += record_size(queue.data + at);
+	b->sending = 0;
 	b->blocked = at < queue.len;
 	consume(&queue, at);
 	if (b->outbox.len > 0 && buf_add_str(&queue, buf_str(&b->outbox)) != 0)

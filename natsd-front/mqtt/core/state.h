@@ -93,6 +93,9 @@ struct mqtt_broker { /* the MQTT state of one worker */
 	 * JetStream answers */
 	uint64_t last_probe;
 	bool blocked;	   /* the first request in `outbox` waits for natsd-js */
+	/* While `outbox` is being sent: the id of the latest call taken from it, or 1 before the
+	 * first.  Otherwise 0. */
+	uint64_t sending;
 	/* bytes in the copies of requests that are kept for a retry (mqtt_call.kept) */
 	size_t kept_bytes;
 	/* bytes in the copies of sent messages, kept in case the stream's leader changes
@@ -380,6 +383,8 @@ struct mqtt_session MEMBERS(
 	 * this is 0. */
 	TRANSIENT(uint32_t calls)
 	TRANSIENT(struct mqtt_change *change) /* the SUBSCRIBE or UNSUBSCRIBE being handled */
+	/* the id of the broker's last call before the latest SUBSCRIBE */
+	TRANSIENT(uint64_t subscribed_call)
 
 	/* Pending events, which are handled once the session's open requests are answered. */
 	/* a step has failed: the session's data in memory is dropped, and must be loaded again */

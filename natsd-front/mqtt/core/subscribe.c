@@ -362,6 +362,7 @@ mqtt_change_apply(struct mqtt_session *s)
 			ch->codes[i] = (uint8_t)(ch->type == MQTT_SUBSCRIBE ? subscribe(s, i) : unsubscribe(s, i));
 	if (ch->type == MQTT_SUBSCRIBE) {
 		(void)b->env->earlier_retained_are_sent(b, &ch->subscribed);
+		s->subscribed_call = b->last_call;
 		save_and_create(s, was_saved);
 	}
 }

@@ -80,6 +80,26 @@ START_TEST(a_live_message_does_not_replace_the_retained_one)
 }
 END_TEST
 
+/* natsd-js goes away at each moment of a QoS 2 publish, so the message may wait in the outbox during the SUBSCRIBE. */
+START_TEST(a_message_that_was_queued_before_a_subscribe_arrives)
+{
+	struct sim *sim = sim_new((uint64_t)_i, 1);
+	struct sim_client *sensor = sim->clients, *panel = sim->clients + 1;
+
+	sensor->publish_qos = 2;
+	(void)connect_to_first(sensor);
+	(void)connect_to_first(panel);
+	client_publish(sensor, true);
+	sim_run(sim, _i);
+	server_cut(sim->servers, 100);
+	sim_run(sim, 50);
+	client_subscribe(panel);
+	sim_run(sim, 500);
+	ck_assert(panel->from[0].highest_retained == 1 || panel->from[0].highest == 1);
+	sim_free(sim);
+}
+END_TEST
+
 START_TEST(a_crash_after_suback_keeps_the_retained_message)
 {
 	struct sim *sim = sim_new((uint64_t)_i, 1);
@@ -258,6 +278,7 @@ UNIT_MAIN("mqtt",
 	tcase_add_loop_test(tc, a_will_that_waits_through_a_hand_over_is_stored_once, 0, 3);
 	tcase_add_test(tc, a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60);
 	tcase_add_loop_test(tc, a_live_message_does_not_replace_the_retained_one, 0, 16);
+	tcase_add_loop_test(tc, a_message_that_was_queued_before_a_subscribe_arrives, 0, 24);
 	tcase_add_loop_test(tc, a_crash_after_suback_keeps_the_retained_message, 0, 4);
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");
