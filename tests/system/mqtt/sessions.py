@@ -224,6 +224,22 @@ def a_retained_value_overtakes_no_older_one(server):
 		equal((values, values[-1]), (sorted(values), 99))
 
 
+@test(config=PLAIN, natsd_only=True)
+def a_retained_will_reaches_a_concurrent_subscriber(server):
+	"""The front is stopped so that it often finds the lost connection and the SUBSCRIBE in one turn."""
+	front = server.role("front")
+	for turn in range(400):
+		topic = f"lamp/{turn}"
+		lamp, panel = Device(server, will=Message(topic, "off", 1, True)), Device(server)
+		os.kill(front, signal.SIGSTOP)
+		lamp.link.close()
+		panel.send(packet(SUBSCRIBE, u16(1) + string(topic) + b"\1"))
+		os.kill(front, signal.SIGCONT)
+		panel.take(SUBACK)
+		equal(panel.expect().payload, "off")
+		panel.leave()
+
+
 @test(config=config('ack_wait: "1h"'), natsd_only=True)
 def old_deliveries_precede_new_ones_after_a_restart(server):
 	d, other = Device(server, "d", clean=False).subscribe("t", 1), Device(server, "other", clean=False).subscribe("u", 1)
