@@ -112,7 +112,7 @@ mqtt_change_measure(struct mqtt_session *s)
 
 		for (size_t k = 0; f != NULL && k < f->nparts; k++) {
 			mqtt_backlog_add(&f->parts[k], 1, 0);
-			if (s->expiry_s != 0 && MQTT_MAX_QOS(f->options) > 0)
+			if (MQTT_MAX_QOS(f->options) > 0)
 				mqtt_get_last(s->tenant, MQTT_RETAINED, STR(MQTT_RETAINED_PREFIX),
 				    f->parts[k].subject, &(struct mqtt_call){ .done = on_measured,
 				    .session = s, .tag = i * PARTS_MAX + k });

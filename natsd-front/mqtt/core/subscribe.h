@@ -32,8 +32,8 @@ bool mqtt_change_resume(struct mqtt_session *);
 bool mqtt_change_continue(struct mqtt_session *);
 
 /* mqtt_change_measure - notes that the filters of the current SUBSCRIBE have yet to get their
- * retained messages.  A persistent session must store that fact for filters above QoS 0, so for
- * those it asks JetStream whether any retained message matches. */
+ * retained messages.  For filters above QoS 0, it asks JetStream for the last match, and the SUBACK
+ * waits for the reply.  Later messages then come only from the consumer, and so keep their order. */
 void mqtt_change_measure(struct mqtt_session *);
 void mqtt_change_acknowledge(struct mqtt_session *);
 

@@ -93,10 +93,10 @@ send_connect(struct sim_client *c)
 	char payload[32];
 
 	mqtt_wr_string(&out, STR("MQTT"));
-	wr_bytes(&out, (const uint8_t[]){ c->v5 ? 5 : 4, 0x0c /* a Will of QoS 1 */, 0, 0 }, 4);
+	wr_bytes(&out, (const uint8_t[]){ c->v5 ? 5 : 4, 0x0c /* a Will of QoS 1 */ | (c->clean ? 0x02 : 0), 0, 0 }, 4);
 	if (c->v5) {
 		mqtt_wr_varint(&out, 8);
-		mqtt_property_write_number(&out, MQTT_SESSION_EXPIRY, 3600);
+		mqtt_property_write_number(&out, MQTT_SESSION_EXPIRY, c->clean ? 0 : 3600);
 		mqtt_property_write_number(&out, MQTT_RECEIVE_MAXIMUM, c->receive_max);
 	}
 	mqtt_wr_string(&out, str_of(c->id));
@@ -173,6 +173,12 @@ on_ack(struct sim_client *c, unsigned type, unsigned value)
 
 /* ---- subscribing ---- */
 
+static struct str
+filter_of(const struct sim_client *c)
+{
+	return (c->first_only ? STR("t/0") : STR("t/+"));
+}
+
 void
 client_subscribe(struct sim_client *c)
 {
@@ -187,7 +193,7 @@ client_subscribe(struct sim_client *c)
 	mqtt_wr_number(&out, 1, 2);
 	if (c->v5)
 		mqtt_wr_varint(&out, 0);
-	mqtt_wr_string(&out, c->shares ? STR("$share/g/t/+") : STR("t/+"));
+	mqtt_wr_string(&out, c->shares ? STR("$share/g/t/+") : filter_of(c));
 	wr_u8(&out, (uint8_t)c->subscribe_qos);
 	send_packet(c, MQTT_SUBSCRIBE << 4 | 2, &out);
 }
@@ -213,7 +219,7 @@ client_unsubscribe(struct sim_client *c)
 	mqtt_wr_number(&out, 1, 2);
 	if (c->v5)
 		mqtt_wr_varint(&out, 0);
-	mqtt_wr_string(&out, STR("t/+"));
+	mqtt_wr_string(&out, filter_of(c));
 	sim_trace(c->sim, "%s unsubscribes", c->id);
 	send_packet(c, MQTT_UNSUBSCRIBE << 4 | 2, &out);
 }
@@ -234,6 +240,16 @@ note_value(struct sim_client *c, const struct sim_client *p, unsigned value, uns
 	c->from[p->number].copies[value] = 1;
 	if (value > c->from[p->number].highest)
 		c->from[p->number].highest = value;
+}
+
+/* Retained messages are sent before live ones, so one that is newer than the SUBACK could overtake those. */
+static void
+note_retained_value(struct sim_client *c, const struct sim_client *p, unsigned value)
+{
+	sim_check(c->sim, !c->subscribed || value < c->from[p->number].owed_from,
+	    "a message that is published after the SUBACK arrives only live");
+	if (value > c->from[p->number].highest_retained)
+		c->from[p->number].highest_retained = value;
 }
 
 static void
@@ -264,8 +280,8 @@ on_publish(struct sim_client *c, unsigned flags, struct rd *in)
 		abort();
 	if ((flags & MQTT_RETAIN) == 0)
 		note_value(c, p, value, qos);
-	else if (value > c->from[p->number].highest_retained)
-		c->from[p->number].highest_retained = value;
+	else
+		note_retained_value(c, p, value);
 }
 
 static void

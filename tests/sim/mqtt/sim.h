@@ -73,6 +73,8 @@ struct sim_client {
 	unsigned number;
 	char id[4];
 	bool v5, shares, user_is_gone;
+	bool clean; /* its session ends with its connection, so it must not reconnect */
+	bool first_only; /* it subscribes to the topic of client 0, without a wildcard */
 	unsigned publish_qos, subscribe_qos;
 	uint16_t receive_max;
 	uint32_t will_delay_s;

@@ -100,6 +100,32 @@ START_TEST(a_message_that_was_queued_before_a_subscribe_arrives)
 }
 END_TEST
 
+/* The subscriber has a clean session, and its server's requests take at least _i ms to reach JetStream. */
+START_TEST(a_message_that_follows_the_suback_arrives_only_live)
+{
+	struct sim *sim = sim_new((uint64_t)_i, 2);
+	struct sim_client *sensor = sim->clients, *panel = sim->clients + 1;
+
+	sim->latency = 20;
+	panel->clean = panel->first_only = true;
+	client_connect(sensor, sim->servers + 1);
+	sim_run(sim, 2000);
+	client_connect(panel, sim->servers);
+	sim_run(sim, 2000);
+	client_subscribe(panel);
+	while (!panel->subscribed) {
+		sim->arrival[0][SIM_JETSTREAM] = sim->now + _i;
+		sim_run(sim, 1);
+	}
+	client_publish(sensor, true);
+	client_publish(sensor, true);
+	sim_run(sim, 500);
+	ck_assert_uint_eq(panel->from[0].highest_retained, 0);
+	ck_assert_uint_eq(panel->from[0].highest, 2);
+	sim_free(sim);
+}
+END_TEST
+
 START_TEST(a_crash_after_suback_keeps_the_retained_message)
 {
 	struct sim *sim = sim_new((uint64_t)_i, 1);
@@ -279,6 +305,7 @@ UNIT_MAIN("mqtt",
 	tcase_add_test(tc, a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60);
 	tcase_add_loop_test(tc, a_live_message_does_not_replace_the_retained_one, 0, 16);
 	tcase_add_loop_test(tc, a_message_that_was_queued_before_a_subscribe_arrives, 0, 24);
+	tcase_add_loop_test(tc, a_message_that_follows_the_suback_arrives_only_live, 16, 64);
 	tcase_add_loop_test(tc, a_crash_after_suback_keeps_the_retained_message, 0, 4);
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");
