@@ -282,13 +282,19 @@ step_measured(struct mqtt_session *s)
 }
 
 static enum mqtt_state
+step_measure(struct mqtt_session *s)
+{
+	return (mqtt_change_measure(s) ? MQTT_MEASURING : step_measured(s));
+}
+
+static enum mqtt_state
 step_changed(struct mqtt_session *s)
 {
 	if (!mqtt_change_may_read_retained(s)) {
 		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
 		return (MQTT_CHANGING);
 	}
-	mqtt_change_measure(s);
+	mqtt_change_add_backlogs(s);
 	return (MQTT_MEASURING);
 }
 
@@ -540,7 +546,7 @@ next_step(const struct mqtt_session *s)
 	case MQTT_CHANGING:
 		return (step_changed);
 	case MQTT_MEASURING:
-		return (step_measured);
+		return (step_measure);
 	case MQTT_CONFIRMING:
 		return (step_acknowledge);
 	case MQTT_FETCHING:

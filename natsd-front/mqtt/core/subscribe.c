@@ -26,6 +26,7 @@ struct mqtt_change {
 	uint16_t id;
 	uint8_t *codes; /* a result code for each item; allocated after items[] */
 	size_t count;
+	size_t measured; /* items that mqtt_change_measure() has finished */
 	/* When the subscriptions were made.  Retained messages are read only after other workers
 	 * have sent JetStream those published before this time.  0: no need to wait. */
 	struct mono subscribed;
@@ -78,24 +79,6 @@ mqtt_change_finish(struct mqtt_session *s)
 
 /* ---- retained messages ---- */
 
-#define PARTS_MAX 2u /* most subjects per filter; call->tag is item * PARTS_MAX + part */
-
-/* Notes the sequence of the last retained message that matches.  After an error it stays unknown,
- * and fetch.c looks it up again. */
-static void
-on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
-{
-	struct mqtt_filter *f = filter_of(call->session, call->tag / PARTS_MAX);
-	struct mqtt_part *p = &f->parts[call->tag % PARTS_MAX];
-	uint64_t last = mqtt_json_number(pick(r->json, "message"), "seq");
-
-	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE)
-		return;
-	mqtt_backlog_drop(p);
-	if (last != 0)
-		mqtt_backlog_add(p, 1, last);
-}
-
 bool
 mqtt_change_may_read_retained(struct mqtt_session *s)
 {
@@ -105,19 +88,59 @@ mqtt_change_may_read_retained(struct mqtt_session *s)
 }
 
 void
-mqtt_change_measure(struct mqtt_session *s)
+mqtt_change_add_backlogs(struct mqtt_session *s)
 {
 	for (size_t i = 0; i < s->change->count; i++) {
 		struct mqtt_filter *f = s->change->items[i].wants_retained ? filter_of(s, i) : NULL;
 
-		for (size_t k = 0; f != NULL && k < f->nparts; k++) {
+		for (size_t k = 0; f != NULL && k < f->nparts; k++)
 			mqtt_backlog_add(&f->parts[k], 1, 0);
-			if (MQTT_MAX_QOS(f->options) > 0)
-				mqtt_get_last(s->tenant, MQTT_RETAINED, STR(MQTT_RETAINED_PREFIX),
-				    f->parts[k].subject, &(struct mqtt_call){ .done = on_measured,
-				    .session = s, .tag = i * PARTS_MAX + k });
+	}
+}
+
+/* A subject of the SUBSCRIBE's filter `item` whose last retained match must still be looked up
+ * before the SUBACK; NULL: none. */
+static struct mqtt_part *
+unmeasured_part(const struct mqtt_session *s, size_t item)
+{
+	struct mqtt_filter *f = s->change->items[item].wants_retained ? filter_of(s, item) : NULL;
+
+	for (size_t k = 0; f != NULL && MQTT_MAX_QOS(f->options) > 0 && k < f->nparts; k++)
+		if (f->parts[k].backlog.next != 0 && f->parts[k].backlog.last == 0)
+			return (&f->parts[k]);
+	return (NULL);
+}
+
+/* Notes the sequence of the last retained message that matches.  An error leaves this lookup and
+ * the remaining ones to fetch.c, after the SUBACK. */
+static void
+on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_change *ch = call->session->change;
+	struct mqtt_part *p = unmeasured_part(call->session, ch->measured);
+	uint64_t last = mqtt_json_number(pick(r->json, "message"), "seq");
+
+	if (p == NULL || (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE))
+		ch->measured = ch->count;
+	else if (last == 0)
+		mqtt_backlog_drop(p);
+	else
+		p->backlog.last = last;
+}
+
+bool
+mqtt_change_measure(struct mqtt_session *s)
+{
+	for (struct mqtt_change *ch = s->change; s->device != NULL && ch->measured < ch->count; ch->measured++) {
+		const struct mqtt_part *p = unmeasured_part(s, ch->measured);
+
+		if (p != NULL) {
+			mqtt_get_last(s->tenant, MQTT_RETAINED, STR(MQTT_RETAINED_PREFIX), p->subject,
+			    &(struct mqtt_call){ .done = on_measured, .session = s });
+			return (true);
 		}
 	}
+	return (false);
 }
 
 /* Begins a SUBSCRIBE or UNSUBSCRIBE with `count` filters, and pauses the client.  NULL: no memory,

@@ -31,10 +31,17 @@ bool mqtt_change_resume(struct mqtt_session *);
  * messages that the session has yet to get.  False: no memory, and the client is being closed. */
 bool mqtt_change_continue(struct mqtt_session *);
 
-/* mqtt_change_measure - notes that the filters of the current SUBSCRIBE have yet to get their
- * retained messages.  For filters above QoS 0, it asks JetStream for the last match, and the SUBACK
- * waits for the reply.  Later messages then come only from the consumer, and so keep their order. */
-void mqtt_change_measure(struct mqtt_session *);
+/*
+ * mqtt_change_add_backlogs - notes that the filters of the current SUBSCRIBE have yet to get their
+ * retained messages.
+ *
+ * mqtt_change_measure - asks JetStream for the last retained match of the next filter above QoS 0.
+ * False: none is left.  This precedes the SUBACK, so that later messages come only from the
+ * consumer, and keep their order.  Each reply holds a whole message, so asking for all filters at
+ * once would delay the requests of other clients.
+ */
+void mqtt_change_add_backlogs(struct mqtt_session *);
+bool mqtt_change_measure(struct mqtt_session *);
 void mqtt_change_acknowledge(struct mqtt_session *);
 
 /*

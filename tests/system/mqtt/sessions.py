@@ -225,6 +225,30 @@ def a_retained_value_overtakes_no_older_one(server):
 
 
 @test(config=PLAIN, natsd_only=True)
+def a_subscribe_reads_one_retained_message_at_a_time(server):
+	"""Many large replies at once would delay other clients' requests until those time out."""
+	topics, sensor = [f"level/{n}" for n in range(20)], Device(server)
+	for topic in topics:
+		sensor.publish(topic, "x", 1, True)
+	for clean in True, False:
+		panel, observer = Device(server, f"panel{clean}", clean=clean), nats(server)
+		observer.sub("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs")
+		observer.sub("$MQTT.JSA.>")
+		observer.flush()
+		panel.send(packet(SUBSCRIBE, u16(1) + b"".join(string(topic) + b"\1" for topic in topics * 3)))
+		panel.take(SUBACK)
+		equal([panel.expect().topic for _ in topics], topics)
+		unanswered, reads = set(), 0
+		for m in observer.flush_events():
+			unanswered.discard(m.subject)
+			if m.subject.startswith("$JS."):
+				equal(unanswered, set(), "unanswered reads")
+				unanswered.add(m.reply)
+				reads += 1
+		true(len(topics) <= reads <= 2 * len(topics), f"{reads} reads")
+
+
+@test(config=PLAIN, natsd_only=True)
 def a_retained_will_reaches_a_concurrent_subscriber(server):
 	"""The front is stopped so that it often finds the lost connection and the SUBSCRIBE in one turn."""
 	front = server.role("front")
