@@ -111,18 +111,21 @@ unmeasured_part(const struct mqtt_session *s, size_t item)
 	return (NULL);
 }
 
-/* Notes the sequence of the last retained message that matches.  An error leaves this lookup and
- * the remaining ones to fetch.c, after the SUBACK. */
+/* Notes the sequence of the last retained message that matches.  An error leaves the remaining
+ * lookups to fetch.c, after the SUBACK.  So does a hand-over, since all devices wait for its end. */
 static void
 on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct mqtt_change *ch = call->session->change;
 	struct mqtt_part *p = unmeasured_part(call->session, ch->measured);
 	uint64_t last = mqtt_json_number(pick(r->json, "message"), "seq");
+	bool failed = p == NULL || (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE);
 
-	if (p == NULL || (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE))
+	if (failed || call->tenant->broker->retiring)
 		ch->measured = ch->count;
-	else if (last == 0)
+	if (failed)
+		return;
+	if (last == 0)
 		mqtt_backlog_drop(p);
 	else
 		p->backlog.last = last;

@@ -299,6 +299,22 @@ def a_slow_reader_gets_each_retained_message(server):
 	mqtt.wait_empty(server, "rmsgs", "consumer_count")
 
 
+@test(config=CONFIG + 'max_pending: 4MB, write_deadline: "2m"', workers=(2,), natsd_only=True)
+def a_hand_over_does_not_wait_for_all_lookups_of_a_subscribe(server):
+	"""Each of the filters matches one large retained message, so their lookups take seconds."""
+	levels = 9
+	filters = ["/".join("+" if n >> k & 1 else "a" for k in range(levels)) for n in range(1 << levels)]
+	Device(server).publish(filters[0], "x" * 1_000_000, 1, True)
+	observer = mqtt.nats(server, "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs")
+	s = Device(server, "s", v5=True)
+	s.send(packet(mqtt.SUBSCRIBE, u16(1) + s.block() + b"".join(string(f) + b"\1" for f in filters)))
+	observer.msg()
+	hand_over(server, 2)
+	true(len(observer.flush_events()) < len(filters) - 1, "the hand-over has waited for all lookups")
+	equal(s.codes(mqtt.SUBACK), [1] * len(filters))
+	equal(s.message().topic, filters[0])
+
+
 def accounts(deny="none", third="C { jetstream: enabled, users: [{ user: c, password: p }] }"):
 	return CONFIG + f"""accounts {{
 	A {{ jetstream: enabled, imports: [{{ service: {{ account: B, subject: "t.>" }} }}]
