@@ -177,7 +177,8 @@ file_behind(struct disk *disk, int folder, const char *name, uint64_t from, size
 	return (NULL);
 }
 
-/* What a power cut or a failed write leaves of a block that was begun: zeros, or a header without the block's number. */
+/* Whether the file may be what a power cut or a failed write has left of a new block: zeros, or a
+ * header that is too short or lacks the block's number. */
 static bool
 may_be_cut(const struct record_bytes *p)
 {
@@ -190,7 +191,7 @@ may_be_cut(const struct record_bytes *p)
 	bytes = rd_u32(&in);
 	(void)rd_bytes(&in, BLOCK_HEAD_NUMBER - 16);
 	number = rd_u32(&in);
-	return (link == 0 && bytes <= BLOCK_HEAD && number == 0);
+	return (link == 0 && bytes <= BLOCK_HEAD && (p->n < BLOCK_HEAD || number == 0));
 }
 
 /* The messages of the file from an offset on, as far as they verify. */

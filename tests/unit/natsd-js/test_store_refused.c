@@ -100,6 +100,37 @@ START_TEST(what_nobody_knows_is_set_aside)
 }
 END_TEST
 
+/* The process died in a new block's first write, after _i bytes of the header. */
+START_TEST(a_partial_block_header_is_no_damage)
+{
+	struct disk *d = base(true);
+	uint8_t payload[36] = { 0 }, header[BLOCK_HEAD];
+	struct wr out = wr_of(payload, sizeof(payload));
+	struct record r = { .type = RECORD_BLOCK, .seq = MESSAGES + 1,
+		.payload = { .p = (const char *)payload, .n = sizeof(payload) } };
+	uint64_t uid = uid_of(d);
+	char name[20];
+	int folder = stream_folder_open(d, name, uid), file = disk_open(d, folder, "00000077.blk", DISK_CREATE);
+	struct store *store;
+	struct err err;
+
+	wr_u64(&out, uid);
+	wr_u32(&out, 0x77);
+	ck_assert_uint_eq(record_length(&r), sizeof(header));
+	record_encode(header, record_place(uid, RECORD_IN_BLOCK, 0x77, 0), &r);
+	ck_assert_int_eq(disk_write_all(d, file, header, (size_t)_i, 0), 0);
+	disk_close(d, file);
+	store = open_store(d, &err);
+	ck_assert_ptr_nonnull(store);
+	ck_assert_uint_eq(reports, 0);
+	ck_assert_int_eq(store_close(store, &err), 0);
+	ck_assert(!is_there(d, folder, "00000077.blk", DISK_READ));
+	ck_assert(!is_there(d, folder, "00000077.blk.set-aside", DISK_READ));
+	disk_close(d, folder);
+	disk_free(d);
+}
+END_TEST
+
 /* A block that no state names is removed when it is of a checkpoint that was not finished: that has to be seen. */
 START_TEST(what_cannot_be_read_is_not_removed)
 {
@@ -385,6 +416,7 @@ END_TEST
 UNIT_MAIN("store_refused",
     tcase_add_test(tc, two_of_them_faults_55);
     tcase_add_test(tc, what_nobody_knows_is_set_aside);
+    tcase_add_loop_test(tc, a_partial_block_header_is_no_damage, 1, BLOCK_HEAD + 1);
     tcase_add_test(tc, what_cannot_be_read_is_not_removed);
     tcase_add_loop_test(tc, theirs_is_refused, 0, 2);
     if (!store_is_coded()) tcase_add_test(tc, catalogue_says_the_subjects);
