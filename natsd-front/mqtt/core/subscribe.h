@@ -38,7 +38,8 @@ bool mqtt_change_continue(struct mqtt_session *);
  * mqtt_change_measure - asks JetStream for the last retained match of the next filter above QoS 0.
  * False: none is left.  This precedes the SUBACK, so that later messages come only from the
  * consumer, and keep their order.  Each reply holds a whole message, so asking for all filters at
- * once would delay the requests of other clients.
+ * once would delay the requests of other clients.  After an error and during a hand-over, the
+ * remaining filters are looked up after the SUBACK, and their order is not guaranteed.
  */
 void mqtt_change_add_backlogs(struct mqtt_session *);
 bool mqtt_change_measure(struct mqtt_session *);
